@@ -25,7 +25,7 @@ LINT_VERSION := v2.15.0
 LINT := .cache/golangci-lint-$(LINT_VERSION)/golangci-lint
 # The modules beside the product's own. Only lint and its own targets compile the one that needs Kubernetes.
 TESTED_MODULES := kvserver/test/chaos kvserver/test/benchmark kvserver/test/conformance
-MODULES := $(TESTED_MODULES) provision/internal/test/kubernetes
+MODULES := $(TESTED_MODULES) provision/test/controlplane/kubernetes
 APIDIFF_VERSION := v0.0.0-20261211212107-2c960c75c82f
 APIDIFF := .cache/apidiff-$(APIDIFF_VERSION)/apidiff
 NFPM_VERSION := v2.45.2
@@ -35,16 +35,16 @@ SBOM_VERSION := v1.10.0
 SBOM := .cache/cyclonedx-gomod-$(SBOM_VERSION)/cyclonedx-gomod
 SCRIPTS := .ci/run .ci/test .ci/release .ci/readme .ci/apidiff .ci/dist kvserver/test/otherclients/install
 SCRIPTS += $(addprefix examples/lab/,up down image require install-inactive engine package)
-SCRIPTS += $(addprefix provision/internal/test/testenv/realhost/,rootfs boot.sh create.sh $(addprefix testdata/node/usr/local/,bin/kubeadm sbin/runc sbin/prepare-kubelet))
-SCRIPTS += provision/internal/test/lifecycle/testdata/prepare provision/internal/test/lab/testdata/ansible/certificates
-SCRIPTS += provision/remote/privilege.sh provision/restore/stage.sh provision/internal/test/lab/testdata/byhand.sh
+SCRIPTS += $(addprefix provision/test/support/testenv/realhost/,rootfs boot.sh create.sh $(addprefix testdata/node/usr/local/,bin/kubeadm sbin/runc sbin/prepare-kubelet))
+SCRIPTS += provision/test/controlplane/lifecycle/testdata/prepare provision/test/realhosts/lab/testdata/ansible/certificates
+SCRIPTS += provision/remote/privilege.sh provision/internal/operation/restore/stage.sh provision/test/realhosts/lab/testdata/byhand.sh
 
 # The servers that tests start themselves: etcd 3.4 for version 2 of the API, Prometheus for the alerts, a KDC and Dropbear for logins.
 REFERENCES := etcd:etcd-server prometheus:prometheus krb5kdc:krb5-kdc kadmin.local:krb5-admin-server kinit:krb5-user
 REFERENCES += dropbearconvert:dropbear-bin
 
 # The tests of these packages run many clusters at once, so the packages run one after the other.
-CLUSTER_PACKAGES := muster/provision/internal/test/clusters muster/provision/internal/test/drill muster/cmd/muster
+CLUSTER_PACKAGES := muster/provision/test/simulated/clusters muster/provision/test/simulated/drill muster/cmd/muster
 SERVER_PACKAGES = $(filter-out muster/kvserver/test/%,$(shell $(GO) list ./kvserver/...)) muster/kvserver/test/answers
 LONG_TESTS := $(shell awk -F : '/^. Long tests/, /^. Measurements/ { if (/^[a-z0-9-]+:/) print $$1 }' Makefile)
 
@@ -105,7 +105,7 @@ CHAOS_RELEASES ?= $(RELEASED_PROGRAMS)
 # The files of real test hosts belong to root, so they stay outside the checkout.
 ROOTFS ?= /var/cache/muster-test
 AS_ROOT := $(if $(filter 0,$(shell id -u)),env,sudo --preserve-env env "PATH=$(PATH)")
-LAB_TEST = $(GO) test -vet=off -exec '$(AS_ROOT)' -count=1 -v ./provision/internal/test/lab -lab.rootfs $(ROOTFS)/lab -lab.programs $(abspath bin)
+LAB_TEST = $(GO) test -vet=off -exec '$(AS_ROOT)' -count=1 -v ./provision/test/realhosts/lab -lab.rootfs $(ROOTFS)/lab -lab.programs $(abspath bin)
 
 ##@ Build
 
@@ -160,13 +160,13 @@ check: ## run the short tests; needs only Go
 test-changed: ## run the tests that the changes since BASE (main) can affect
 	@base=$$(git merge-base '$(BASE)' HEAD); \
 	  files=$$(git diff --name-only --no-renames $$base && git ls-files --others --exclude-standard); \
-	  $(GO) run ./provision/internal/test/changed -strings $$base <<<"$$files"; \
+	  $(GO) run ./provision/test/tooling/changed -strings $$base <<<"$$files"; \
 	  suites=$$($(MAKE) -s list-affected <<<"$$files"); \
 	  if [ -n "$$suites" ]; then $(MAKE) test-suites SUITES="$$suites"; else echo 'nothing has changed since $(BASE)'; fi
 
 # It reads the paths of changed files, and prints the suites that they can affect.
 list-affected:
-	@$(GO) run ./provision/internal/test/changed
+	@$(GO) run ./provision/test/tooling/changed
 
 # SUITES are directories of packages and modules. Go's cache of results does not know the programs that a test builds.
 test-suites: units = $(filter-out $(CLUSTER_PACKAGES) $(MODULES:%=muster/%),$(SUITES:%=muster/%))
@@ -176,14 +176,14 @@ test-suites:
 	for module in $(filter $(SUITES),$(TESTED_MODULES)); do $(GO) -C $$module test -count=1 $(TESTFLAGS) ./...; done
 	$(if $(clusters),$(MAKE) test-clusters CLUSTER_PACKAGES='$(clusters)')
 	$(if $(filter kvserver/test/chaos,$(SUITES)),$(MAKE) test-chaos-short)
-	$(if $(filter provision/internal/test/lab,$(SUITES)),$(MAKE) test-lab test-manual)
+	$(if $(filter provision/test/realhosts/lab,$(SUITES)),$(MAKE) test-lab test-manual)
 
 lint: $(LINT) $(APIDIFF) ## check the released Go API; run golangci-lint and shellcheck
 	.ci/apidiff $(abspath $(APIDIFF)) $(RELEASED)
 	$(GO) vet -tags clients,grpcnotrace ./...
 	for module in $(TESTED_MODULES); do $(GO) -C $$module vet ./...; done
 	$(LINT) run ./...
-	$(LINT) run --config .ci/evidence.yml ./provision/internal/evidence
+	$(LINT) run --config .ci/collector.yml ./provision/internal/collector
 	$(LINT) run --build-tags clients,grpcnotrace ./kvserver/test/otherclients
 	for module in $(MODULES); do (cd $$module && $(abspath $(LINT)) run --build-tags grpcnotrace,simulation ./...) || exit; done
 	for module in . $(MODULES); do \
@@ -244,13 +244,13 @@ list-test-all:
 test-repeated:
 	$(MAKE) drill EPISODES=0
 	$(GO) test -count=1 -v -timeout 20m $(TESTFLAGS) ./kvserver ./kvserver/test/answers -kvserver.client-front grpc
-	$(GO) test -count=1 -v -timeout 90m $(TESTFLAGS) ./provision/internal/test/clusters -adopted 3 -etcd-members 3 -access-seeds $(SEEDS)
-	$(GO) test -count=1 -v -run TestModel $(TESTFLAGS) ./kvserver/internal/runaway -runaway.seeds $(SEEDS)
+	$(GO) test -count=1 -v -timeout 90m $(TESTFLAGS) ./provision/test/simulated/clusters -adopted 3 -etcd-members 3 -access-seeds $(SEEDS)
+	$(GO) test -count=1 -v -run TestModel $(TESTFLAGS) ./kvserver/internal/api/growthlimit -runaway.seeds $(SEEDS)
 	$(GO) test -count=1 -v -run TestSameAsSSH $(TESTFLAGS) ./provision/remote -configurations $(SEEDS)
 	$(GO) test -count=1 -v -timeout 60m -run TestOnSimulatedHosts $(TESTFLAGS) ./cmd/muster -kills 30
 
 test-crashes:
-	$(GO) test -count=1 -v -timeout 20m $(TESTFLAGS) -run TestEveryCrashPoint ./kvserver/replica -replica.every-crash
+	$(GO) test -count=1 -v -timeout 20m $(TESTFLAGS) -run TestEveryCrashPoint ./kvserver/internal/replica -replica.every-crash
 
 test-race:
 	examples/lab/require gcc:build-essential
@@ -258,7 +258,7 @@ test-race:
 
 test-faults:
 	$(GO) test -count=1 -v -timeout 60m -tags 'grpcnotrace,$(TAGS)' $(TESTFLAGS) ./kvserver/test/faults -rounds $(ROUNDS)
-	$(GO) test -count=1 -v -timeout 20m -tags 'grpcnotrace,$(TAGS)' $(TESTFLAGS) ./kvserver/replica
+	$(GO) test -count=1 -v -timeout 20m -tags 'grpcnotrace,$(TAGS)' $(TESTFLAGS) ./kvserver/internal/replica
 
 chaos: $(CHAOS_RELEASES)
 	cd kvserver/test/chaos && $(GO) run . -time $(CHAOS_TIME) -seed $(CHAOS_SEED) \
@@ -274,27 +274,27 @@ simulate-life:
 	cd kvserver/test/chaos && $(GO) run . -simulate -life 218h -seed $(CHAOS_SEED) $(CHAOSFLAGS)
 
 drill:
-	$(GO) test -count=1 -v -timeout 0 -run 'TestDrill$$' ./provision/internal/test/drill -drill.fixed -drill.episodes $(EPISODES) -drill.seed $(DRILL_SEED) \
+	$(GO) test -count=1 -v -timeout 0 -run 'TestDrill$$' ./provision/test/simulated/drill -drill.fixed -drill.episodes $(EPISODES) -drill.seed $(DRILL_SEED) \
 	  -drill.seeds '$(DRILL_SEEDS)' -drill.programs '$(abspath $(DRILL_PROGRAMS))' -drill.logs '$(abspath $(DRILL_LOGS))' $(TESTFLAGS)
 
 test-unfinished: $(RELEASED_PROGRAMS)
-	$(GO) test -count=1 -v -timeout 0 -run TestUnfinished ./provision/internal/test/drill -drill.every-kill \
+	$(GO) test -count=1 -v -timeout 0 -run TestUnfinished ./provision/test/simulated/drill -drill.every-kill \
 	  -drill.released '$(abspath $(RELEASED_PROGRAMS))' -drill.logs '$(abspath $(DRILL_LOGS))' $(TESTFLAGS)
 
 test-upgrade: $(RELEASED_PROGRAMS)
 	$(GO) test -count=1 -v -timeout 1h -run TestRollingUpgrade ./kvserver/test/faults
-	$(GO) test -count=1 -v -run TestUpgrade ./provision/internal/test/drill -drill.released '$(abspath $(RELEASED_PROGRAMS))' \
+	$(GO) test -count=1 -v -run TestUpgrade ./provision/test/simulated/drill -drill.released '$(abspath $(RELEASED_PROGRAMS))' \
 	  -drill.programs '$(abspath $(DRILL_PROGRAMS))' -drill.logs '$(abspath $(DRILL_LOGS))' $(TESTFLAGS)
 
 test-backup: .cache/s3-servers
-	$(GO) test -count=1 -v -timeout 30m $(TESTFLAGS) -run TestBackupInRealStores ./provision/internal/test/clusters -s3-servers $(abspath $<)/bin
+	$(GO) test -count=1 -v -timeout 30m $(TESTFLAGS) -run TestBackupInRealStores ./provision/test/simulated/clusters -s3-servers $(abspath $<)/bin
 	$(GO) test -count=1 -v -timeout 30m -parallel 10 -run TestCompleteMeansRestorable ./kvserver/archive -archive.seeds $(SEEDS)
 	$(GO) test -count=1 -v -timeout 30m -run TestBill ./kvserver/archive -archive.hours $(BILL_HOURS)
 
 test-differential:
 	examples/lab/require $(REFERENCES)
 	$(GO) test -count=1 -v -timeout 4h $(TESTFLAGS) ./kvserver/test/differential -first-seed $(FIRST_SEED) -seeds $(SEEDS) -requests $(REQUESTS) -history $(HISTORY)
-	$(GO) test -count=1 -v -timeout 1h $(TESTFLAGS) ./kvserver/v2api -v2api.seeds $(SEEDS) -v2api.requests 5000
+	$(GO) test -count=1 -v -timeout 1h $(TESTFLAGS) ./kvserver/internal/api/v2api -v2api.seeds $(SEEDS) -v2api.requests 5000
 
 test-clients:
 	examples/lab/require $(REFERENCES)
@@ -304,7 +304,7 @@ test-clients:
 test-arm64:
 	examples/lab/require qemu-aarch64:qemu-user
 	GOOS=linux GOARCH=arm64 $(GO) build -ldflags '$(LDFLAGS)' -o .cache/linux-arm64/ $(PROGRAMS:%=./cmd/%)
-	$(GO) test -count=1 -v $(TESTFLAGS) -run TestARM64 ./provision/internal/test/clusters -arm64 $(abspath .cache/linux-arm64)
+	$(GO) test -count=1 -v $(TESTFLAGS) -run TestARM64 ./provision/test/simulated/clusters -arm64 $(abspath .cache/linux-arm64)
 
 test-packages: build
 	$(MAKE) dist PLATFORMS=linux/$$($(GO) env GOARCH)
@@ -328,7 +328,7 @@ test-year: build $(NFPM) $(ROOTFS)/lab $(ROOTFS)/operator $(KUBERNETES) .cache/e
 	  -lab.kubernetes $(abspath $(KUBERNETES))/bin -lab.etcd $(abspath .cache/etcd/3.7/bin/etcd) -run TestYear $(TESTFLAGS)
 
 test-partial-restore: build $(KUBERNETES)
-	$(GO) test -count=1 -v -timeout 2h ./cmd/muster/internal/partial/kubetest -partial.kubernetes $(abspath $(KUBERNETES))/bin \
+	$(GO) test -count=1 -v -timeout 2h ./provision/test/controlplane/partialrestore -partial.kubernetes $(abspath $(KUBERNETES))/bin \
 	  -partial.programs $(abspath bin) -partial.logs $(abspath .cache/partial-restore) -partial.seeds $(SEEDS) $(TESTFLAGS)
 
 test-runaway: $(KUBERNETES)
@@ -340,19 +340,19 @@ test-slow-member: $(KUBERNETES)
 
 test-kubernetes: $(LINT) $(ROOTFS)/nodes
 	examples/lab/require ip:iproute2 ssh:openssh-client ssh-keygen:openssh-client openssl:openssl gcc:gcc
-	cd provision/internal/test/kubernetes && $(abspath $(LINT)) run --build-tags storagedata,grpcnotrace ./storagedata
-	cd provision/internal/test/kubernetes && $(GO) test -exec '$(AS_ROOT)' -count=1 -timeout 90m -v . -rootfs $(ROOTFS)/nodes $(TESTFLAGS)
+	cd provision/test/controlplane/kubernetes && $(abspath $(LINT)) run --build-tags storagedata,grpcnotrace ./storagedata
+	cd provision/test/controlplane/kubernetes && $(GO) test -exec '$(AS_ROOT)' -count=1 -timeout 90m -v . -rootfs $(ROOTFS)/nodes $(TESTFLAGS)
 
 test-kubeadm: build
 	examples/lab/require mmdebstrap:mmdebstrap ip:iproute2 ssh-keygen:openssh-client jq:jq
-	provision/internal/test/lifecycle/testdata/prepare .cache/kubeadm $(if $(BUILT),built)
-	$(GO) test -count=1 -v -timeout 3h -run 'TestLifecycle/$(SCENARIO)' ./provision/internal/test/lifecycle $(if $(BUILT),-kubeadm.built) \
+	provision/test/controlplane/lifecycle/testdata/prepare .cache/kubeadm $(if $(BUILT),built)
+	$(GO) test -count=1 -v -timeout 3h -run 'TestLifecycle/$(SCENARIO)' ./provision/test/controlplane/lifecycle $(if $(BUILT),-kubeadm.built) \
 	  -kubeadm.files $(abspath .cache/kubeadm) -kubeadm.programs $(abspath bin) $(TESTFLAGS)
 
 test-life: build $(KUBERNETES) $(RELEASED_PROGRAMS)
 	examples/lab/require mmdebstrap:mmdebstrap ip:iproute2 ssh-keygen:openssh-client jq:jq openssl:openssl nft:nftables
-	provision/internal/test/lifecycle/testdata/prepare .cache/kubeadm
-	$(GO) test -count=1 -v -timeout 0 -parallel $(LIFE_PARALLEL) -run 'TestLife$$' ./provision/internal/test/lifecycle \
+	provision/test/controlplane/lifecycle/testdata/prepare .cache/kubeadm
+	$(GO) test -count=1 -v -timeout 0 -parallel $(LIFE_PARALLEL) -run 'TestLife$$' ./provision/test/controlplane/lifecycle \
 	  -kubeadm.files $(abspath .cache/kubeadm) -kubeadm.programs $(abspath $(LIFE_PROGRAMS)) -life.released $(abspath $(RELEASED_PROGRAMS)) \
 	  -life.kubernetes $(abspath $(KUBERNETES))/bin -life.logs $(abspath $(LIFE_LOGS)) \
 	  -life.seed $(LIFE_SEED) -life.count $(LIVES) -life.seeds '$(LIFE_SEEDS)' -life.jobs '$(LIFE_JOBS)' $(TESTFLAGS)
@@ -374,14 +374,14 @@ test-networks:
 
 test-hosts: build
 	examples/lab/require mmdebstrap:mmdebstrap ip:iproute2 ssh-keygen:openssh-client
-	[ -d .cache/hosts-rootfs ] || provision/internal/test/testenv/realhost/rootfs .cache/hosts-rootfs busybox nftables rust-coreutils sudo-rs
-	$(GO) test -count=1 -v -timeout 1h ./provision/internal/test/hardened $(TESTFLAGS) \
+	[ -d .cache/hosts-rootfs ] || provision/test/support/testenv/realhost/rootfs .cache/hosts-rootfs busybox nftables rust-coreutils sudo-rs
+	$(GO) test -count=1 -v -timeout 1h ./provision/test/realhosts/hardened $(TESTFLAGS) \
 	  -hosts.rootfs $(abspath .cache/hosts-rootfs) -hosts.programs $(abspath bin)
 
 test-adoption: build $(addprefix .cache/etcd/,3.4 3.5 3.6 3.7)
 	examples/lab/require mmdebstrap:mmdebstrap ip:iproute2 ssh-keygen:openssh-client jq:jq openssl:openssl
-	provision/internal/test/lifecycle/testdata/prepare .cache/kubeadm
-	$(GO) test -count=1 -v -timeout 3h ./provision/internal/test/installations $(TESTFLAGS) \
+	provision/test/controlplane/lifecycle/testdata/prepare .cache/kubeadm
+	$(GO) test -count=1 -v -timeout 3h ./provision/test/realhosts/installations $(TESTFLAGS) \
 	  -adoption.files $(abspath .cache/kubeadm) -adoption.etcds $(abspath .cache/etcd) -adoption.programs $(abspath bin)
 
 fuzz:
@@ -436,7 +436,7 @@ bench-faults:
 
 bench-kubernetes:
 	examples/lab/require ssh-keygen:openssh-client
-	cd provision/internal/test/kubernetes && $(GO) test -count=1 -timeout 6h -v -run TestSimulatedNodes . -without-stacked -simulated-nodes $(NODES) $(TESTFLAGS)
+	cd provision/test/controlplane/kubernetes && $(GO) test -count=1 -timeout 6h -v -run TestSimulatedNodes . -without-stacked -simulated-nodes $(NODES) $(TESTFLAGS)
 
 bench-top:
 	$(GO) test -count=1 -v -timeout 30m -run TestMeasureTop ./cmd/muster -top.keys 1000000 $(TESTFLAGS)
@@ -458,7 +458,7 @@ $(ROOTFS)/nodes: PACKAGES := containerd runc jq podman conmon containernetworkin
 $(ROOTFS)/operator: PACKAGES := cron prometheus prometheus-alertmanager curl
 $(ROOTFS)/lab $(ROOTFS)/nodes $(ROOTFS)/operator:
 	examples/lab/require mmdebstrap:mmdebstrap
-	$(AS_ROOT) MUSTER_LAB_SUITE=bookworm provision/internal/test/testenv/realhost/rootfs $@ $(PACKAGES)
+	$(AS_ROOT) MUSTER_LAB_SUITE=bookworm provision/test/support/testenv/realhost/rootfs $@ $(PACKAGES)
 
 # It has only what the README names. .ci/readme adds Go.
 $(ROOTFS)/minimal:

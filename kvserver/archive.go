@@ -10,8 +10,8 @@ import (
 	"github.com/jonboulle/clockwork"
 
 	"muster/kvserver/archive"
-	"muster/kvserver/etcdsnap"
 	"muster/kvserver/hint"
+	"muster/kvserver/internal/backup/etcdsnap"
 	"muster/pki/userkey"
 )
 

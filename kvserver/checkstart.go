@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"muster/kvserver/hint"
-	"muster/kvserver/replica"
+	"muster/kvserver/internal/replica"
 	"muster/kvserver/sockets"
 	"muster/kvserver/tlsfiles"
 )

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/kvserver/internal/testclient"
+	"muster/kvserver/test/support/testclient"
 
 	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"

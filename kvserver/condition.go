@@ -9,8 +9,8 @@ import (
 	"unicode"
 
 	"muster/kvserver/hint"
-	"muster/kvserver/internal/slowperiod"
-	"muster/kvserver/metrics"
+	"muster/kvserver/internal/api/slowperiod"
+	"muster/kvserver/internal/metrics"
 	"muster/kvserver/report"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"muster/kvserver/archive"
 	"muster/kvserver/discovery"
-	"muster/kvserver/internal/platform"
+	"muster/kvserver/internal/base/platform"
 	"muster/kvserver/tlsfiles"
 )
 

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"muster/kvserver/hint"
-	"muster/kvserver/membership"
+	"muster/kvserver/internal/base/memberid"
 	"muster/kvserver/sockets"
 	"muster/kvserver/tlsfiles"
 )
@@ -86,7 +86,7 @@ func (c *Config) check() error {
 			complain("%s is empty", list.flag)
 		}
 		for _, raw := range list.urls {
-			if _, err := membership.CheckURL(raw); err != nil {
+			if _, err := memberid.CheckURL(raw); err != nil {
 				complain("%s: %w", list.flag, err)
 			} else if sockets.Secure(raw) && !list.files.Enabled() && !list.files.Auto {
 				errs = append(errs, hint.Add(fmt.Errorf("%s contains %s, but there is no certificate", list.flag, raw), "pass %s", list.pair))

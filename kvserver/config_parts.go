@@ -12,11 +12,11 @@ import (
 
 	"go.etcd.io/etcd/pkg/v3/runtime"
 
-	"muster/kvserver/clientport"
-	"muster/kvserver/etcdapi"
-	"muster/kvserver/membership"
-	"muster/kvserver/peerport"
-	"muster/kvserver/replica"
+	"muster/kvserver/internal/api/etcdapi"
+	"muster/kvserver/internal/base/memberid"
+	"muster/kvserver/internal/network/clientport"
+	"muster/kvserver/internal/network/peerport"
+	"muster/kvserver/internal/replica"
 	"muster/kvserver/sockets"
 	"muster/kvserver/tlsfiles"
 )
@@ -42,7 +42,7 @@ func (c *Config) discover(ctx context.Context) error {
 }
 
 // member returns the cluster with its initial members, and this member.
-func (c *Config) member() (membership.Cluster, membership.Peer, error) {
+func (c *Config) member() (memberid.Cluster, memberid.Peer, error) {
 	text := c.InitialCluster
 	if text == "" {
 		var own []string
@@ -51,9 +51,9 @@ func (c *Config) member() (membership.Cluster, membership.Peer, error) {
 		}
 		text = strings.Join(own, ",")
 	}
-	cluster, err := membership.ParseInitialCluster(text, c.InitialClusterToken)
+	cluster, err := memberid.ParseInitialCluster(text, c.InitialClusterToken)
 	if err != nil {
-		return cluster, membership.Peer{}, err
+		return cluster, memberid.Peer{}, err
 	}
 	self, err := cluster.ByName(c.Name)
 	return cluster, self, err

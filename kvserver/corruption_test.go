@@ -11,9 +11,9 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/status"
 
-	"muster/kvserver/corruption"
-	"muster/kvserver/internal/testclient"
-	"muster/kvserver/machine"
+	"muster/kvserver/internal/maintenance/corruptcheck"
+	"muster/kvserver/internal/store/machine"
+	"muster/kvserver/test/support/testclient"
 	"muster/kvserver/test/support/testlog"
 	"muster/kvserver/test/support/wait"
 )
@@ -101,7 +101,7 @@ func TestCorruptMemberIsFound(t *testing.T) {
 
 			checked := configs[corrupt]
 			checked.InitialCorruptCheck = true
-			if server, err := Start(checked); !errors.Is(err, corruption.ErrCorrupt) {
+			if server, err := Start(checked); !errors.Is(err, corruptcheck.ErrCorrupt) {
 				if err == nil {
 					_ = server.Close()
 				}

@@ -18,9 +18,9 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/net/dns/dnsmessage"
 
-	"muster/kvserver/internal/testclient"
 	"muster/kvserver/test/support/loopback"
 	"muster/kvserver/test/support/nameserver"
+	"muster/kvserver/test/support/testclient"
 	"muster/kvserver/test/support/wait"
 )
 

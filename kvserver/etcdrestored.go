@@ -15,9 +15,9 @@ import (
 
 	"muster/kvserver/discovery"
 	"muster/kvserver/disk"
-	"muster/kvserver/etcdsnap"
 	"muster/kvserver/hint"
-	"muster/kvserver/replica"
+	"muster/kvserver/internal/backup/etcdsnap"
+	"muster/kvserver/internal/replica"
 )
 
 const (

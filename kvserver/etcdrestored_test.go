@@ -14,11 +14,11 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/zap"
 
-	"muster/kvserver/etcdsnap"
 	"muster/kvserver/hint"
-	"muster/kvserver/internal/testclient"
+	"muster/kvserver/internal/backup/etcdsnap"
 	"muster/kvserver/test/support/etcd37"
 	"muster/kvserver/test/support/loopback"
+	"muster/kvserver/test/support/testclient"
 	"muster/kvserver/test/support/wait"
 )
 

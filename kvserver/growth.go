@@ -6,16 +6,16 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"muster/kvserver/internal/runaway"
+	"muster/kvserver/internal/api/growthlimit"
 	"muster/kvserver/report"
 )
 
 // limitGrowth starts the guard. Without LimitGrowth or a quota it returns nil.
-func (s *Server) limitGrowth(ctx context.Context) *runaway.Guard {
+func (s *Server) limitGrowth(ctx context.Context) *growthlimit.Guard {
 	if !s.config.LimitGrowth || s.config.quota() < 0 {
 		return nil
 	}
-	guard, space := runaway.New(s.config.quota(), s.config.Logger), s.replica.Machine().Space()
+	guard, space := growthlimit.New(s.config.quota(), s.config.Logger), s.replica.Machine().Space()
 	file := filepath.Join(s.config.DataDir, "growth.json")
 	guard.Load(file)
 	space.Observe(guard.Note)

@@ -16,27 +16,27 @@ import (
 	"google.golang.org/grpc"
 
 	"muster/kvserver/archive"
-	"muster/kvserver/clientport"
-	"muster/kvserver/corruption"
-	"muster/kvserver/etcdapi"
-	"muster/kvserver/gateway"
-	"muster/kvserver/httpapi"
-	"muster/kvserver/internal/beat"
-	"muster/kvserver/internal/budget"
-	"muster/kvserver/internal/clientcerts"
-	"muster/kvserver/internal/comparison"
-	"muster/kvserver/internal/relay"
-	"muster/kvserver/internal/slowperiod"
-	"muster/kvserver/lease"
-	"muster/kvserver/metrics"
-	"muster/kvserver/peerport"
-	"muster/kvserver/replica"
-	"muster/kvserver/rpcserver"
+	"muster/kvserver/internal/api/etcdapi"
+	"muster/kvserver/internal/api/gateway"
+	"muster/kvserver/internal/api/httpapi"
+	"muster/kvserver/internal/api/relay"
+	"muster/kvserver/internal/api/slowperiod"
+	"muster/kvserver/internal/api/token"
+	"muster/kvserver/internal/api/v2api"
+	"muster/kvserver/internal/base/budget"
+	"muster/kvserver/internal/base/periodic"
+	"muster/kvserver/internal/lease"
+	"muster/kvserver/internal/maintenance/comparemembers"
+	"muster/kvserver/internal/maintenance/corruptcheck"
+	"muster/kvserver/internal/metrics"
+	"muster/kvserver/internal/network/clientcerts"
+	"muster/kvserver/internal/network/clientport"
+	"muster/kvserver/internal/network/peerport"
+	"muster/kvserver/internal/network/rpcserver"
+	"muster/kvserver/internal/replica"
+	"muster/kvserver/internal/store/watch"
 	"muster/kvserver/sockets"
 	"muster/kvserver/tlsfiles"
-	"muster/kvserver/token"
-	"muster/kvserver/v2api"
-	"muster/kvserver/watch"
 )
 
 // stopTimeout is how long requests under way may take while the member stops.
@@ -63,9 +63,9 @@ type Server struct {
 	peerTLS *tls.Config // nil without TLS
 	sockets *sockets.Sockets
 	started time.Time
-	load    *beat.Load
+	load    *periodic.Load
 	slow    *slowperiod.Recorder
-	checker *comparison.Checker
+	checker *comparemembers.Checker
 	// backupProbe and backup are nil without a continuous backup.
 	backupProbe http.Handler
 	backup      *archive.Writer
@@ -112,15 +112,15 @@ func StartContext(start context.Context, config Config) (*Server, error) {
 	replicaConfig.Relays = func() bool { return s.relay.Load().Route().Relays() }
 	s.metrics, s.peerTLS = newMetrics(config), replicaConfig.ServerTLS
 	replicaConfig.Metrics = s.metrics.replica
-	s.load = &beat.Load{Requests: s.requests, Quota: config.quota()}
+	s.load = &periodic.Load{Requests: s.requests, Quota: config.quota()}
 	replicaConfig.Load = s.load
 	var leases *lease.Service
-	var hashes *corruption.Service
-	var comparisons *comparison.Service
+	var hashes *corruptcheck.Service
+	var comparisons *comparemembers.Service
 	replicaConfig.PeerServices = append(replicaConfig.PeerServices, func(registrar grpc.ServiceRegistrar) {
 		leases = lease.NewService(registrar)
-		hashes = corruption.NewService(registrar)
-		comparisons = comparison.NewService(registrar)
+		hashes = corruptcheck.NewService(registrar)
+		comparisons = comparemembers.NewService(registrar)
 	})
 	if s.replica, err = replica.Start(start, replicaConfig); err != nil {
 		stop()

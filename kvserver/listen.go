@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"muster/kvserver/clientport"
-	"muster/kvserver/httpapi"
+	"muster/kvserver/internal/api/httpapi"
+	"muster/kvserver/internal/network/clientport"
 	"muster/kvserver/sockets"
 	"muster/kvserver/tlsfiles"
 )

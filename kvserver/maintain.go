@@ -10,12 +10,12 @@ import (
 	"github.com/jonboulle/clockwork"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"muster/kvserver/compaction"
-	"muster/kvserver/corruption"
-	"muster/kvserver/etcdapi"
-	"muster/kvserver/internal/beat"
-	"muster/kvserver/v2tree"
-	"muster/kvserver/v2tree/v2pb"
+	"muster/kvserver/internal/api/etcdapi"
+	"muster/kvserver/internal/base/periodic"
+	"muster/kvserver/internal/maintenance/compaction"
+	"muster/kvserver/internal/maintenance/corruptcheck"
+	"muster/kvserver/internal/store/v2tree"
+	"muster/kvserver/internal/store/v2tree/v2pb"
 )
 
 // compactAutomatically runs the automatic compaction.
@@ -65,10 +65,10 @@ func (c *Config) disarmBelow() int64 {
 // members, compares this member's data with theirs before it serves clients if that
 // is configured, and does so at regular intervals while this member is the leader.
 // member reports whether this member had data before this start.
-func (s *Server) compareMembers(ctx context.Context, hashes *corruption.Service, member bool) error {
+func (s *Server) compareMembers(ctx context.Context, hashes *corruptcheck.Service, member bool) error {
 	m := s.replica.Machine()
 	hashes.Answer(m.History())
-	checker := corruption.New(corruption.Config{
+	checker := corruptcheck.New(corruptcheck.Config{
 		Self: s.replica.Member(), Keys: m.History(),
 		Members: func() (ids []uint64) {
 			for _, member := range m.Members() {
@@ -109,7 +109,7 @@ const v2ExpiryInterval = 500 * time.Millisecond
 // expireV2 deletes expired v2 keys while this member is the leader, whether or not
 // it serves the v2 API.
 func (s *Server) expireV2(ctx context.Context) {
-	for range beat.Every(ctx.Done(), s.config.Platform.Interval(v2ExpiryInterval)) {
+	for range periodic.Every(ctx.Done(), s.config.Platform.Interval(v2ExpiryInterval)) {
 		term, leading := s.replica.Leading()
 		if !leading {
 			continue

@@ -3,7 +3,7 @@ package kvserver
 import (
 	"math"
 
-	"muster/kvserver/internal/budget"
+	"muster/kvserver/internal/base/budget"
 )
 
 // MemoryLimit returns the bytes that this process may use: the limit of its cgroup or the memory of

@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.etcd.io/etcd/server/v3/features"
 
-	"muster/kvserver/metrics"
+	"muster/kvserver/internal/metrics"
 )
 
 // memberMetrics are the collectors of the parts of a member.

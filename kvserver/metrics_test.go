@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"muster/kvserver/internal/testclient"
 	"muster/kvserver/test/support/etcd37"
+	"muster/kvserver/test/support/testclient"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"

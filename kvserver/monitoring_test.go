@@ -17,10 +17,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"muster/kvserver/internal/testclient"
-	"muster/kvserver/peerport"
+	"muster/kvserver/internal/network/peerport"
 	"muster/kvserver/report"
 	"muster/kvserver/test/support/loopback"
+	"muster/kvserver/test/support/testclient"
 	"muster/kvserver/tlsfiles"
 	"muster/pki"
 )

@@ -15,11 +15,11 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"muster/kvserver/disk"
-	"muster/kvserver/etcdsnap"
 	"muster/kvserver/hint"
-	"muster/kvserver/internal/progress"
-	"muster/kvserver/machine"
-	"muster/kvserver/mvcc"
+	"muster/kvserver/internal/backup/etcdsnap"
+	"muster/kvserver/internal/base/progress"
+	"muster/kvserver/internal/store/machine"
+	"muster/kvserver/internal/store/mvcc"
 	"muster/kvserver/report"
 )
 

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"muster/kvserver/etcdsnap"
+	"muster/kvserver/internal/backup/etcdsnap"
 	"muster/kvserver/test/support/etcd37"
 )
 

@@ -7,9 +7,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 
-	"muster/kvserver/internal/budget"
-	"muster/kvserver/internal/relay"
-	"muster/kvserver/watch"
+	"muster/kvserver/internal/api/relay"
+	"muster/kvserver/internal/base/budget"
+	"muster/kvserver/internal/store/watch"
 )
 
 // relayWhenSlow starts the relay, and returns the events for the watchers. Without RedirectWhenSlow

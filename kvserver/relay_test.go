@@ -21,7 +21,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"muster/kvserver"
-	"muster/kvserver/machine"
+	"muster/kvserver/internal/store/machine"
 	"muster/kvserver/report"
 	"muster/kvserver/test/support/inprocess"
 	"muster/kvserver/test/support/wait"

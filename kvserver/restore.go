@@ -13,11 +13,11 @@ import (
 	"strconv"
 	"strings"
 
-	"muster/kvserver/etcdsnap"
 	"muster/kvserver/hint"
-	"muster/kvserver/internal/progress"
-	"muster/kvserver/machine"
-	"muster/kvserver/replica"
+	"muster/kvserver/internal/backup/etcdsnap"
+	"muster/kvserver/internal/base/progress"
+	"muster/kvserver/internal/replica"
+	"muster/kvserver/internal/store/machine"
 )
 
 // restoreCacheBytes is enough to write a store once.

@@ -19,9 +19,9 @@ import (
 	"go.uber.org/zap"
 
 	"muster/kvserver/hint"
-	"muster/kvserver/internal/testclient"
 	"muster/kvserver/test/support/etcd37"
 	"muster/kvserver/test/support/loopback"
+	"muster/kvserver/test/support/testclient"
 )
 
 // saved writes keys to a server, saves a snapshot as etcdctl does, and returns the file

@@ -29,9 +29,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/dynamicpb"
 
-	"muster/kvserver/internal/testclient"
-	"muster/kvserver/peerport"
+	"muster/kvserver/internal/network/peerport"
 	"muster/kvserver/test/support/loopback"
+	"muster/kvserver/test/support/testclient"
 )
 
 // securedMember has every port and every route, behind TLS.

@@ -6,9 +6,9 @@ import (
 	"fmt"
 
 	"muster/kvserver/archive"
-	"muster/kvserver/replica"
+	"muster/kvserver/internal/api/token"
+	"muster/kvserver/internal/replica"
 	"muster/kvserver/tlsfiles"
-	"muster/kvserver/token"
 )
 
 // startInputs is what a start reads before it opens the data and the ports.

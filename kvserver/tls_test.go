@@ -16,8 +16,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"muster/kvserver/internal/testclient"
 	"muster/kvserver/test/support/loopback"
+	"muster/kvserver/test/support/testclient"
 )
 
 // With --auto-tls and --peer-auto-tls a member creates its own certificates for clients

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/kvserver/internal/testclient"
+	"muster/kvserver/test/support/testclient"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"

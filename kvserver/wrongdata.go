@@ -12,16 +12,16 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"muster/kvserver/corruption"
 	"muster/kvserver/hint"
-	"muster/kvserver/internal/comparison"
+	"muster/kvserver/internal/maintenance/comparemembers"
+	"muster/kvserver/internal/maintenance/corruptcheck"
 	"muster/kvserver/report"
 )
 
 // findWrongData starts the pass over all values, and with CompareMembers the comparison.
-func (s *Server) findWrongData(ctx context.Context, service *comparison.Service) {
+func (s *Server) findWrongData(ctx context.Context, service *comparemembers.Service) {
 	store := s.replica.Machine()
-	s.checker = comparison.New(comparison.Config{
+	s.checker = comparemembers.New(comparemembers.Config{
 		Self: s.replica.Member(), Store: store.History(), Members: store.Members, Conn: s.replica.MemberConn,
 		Interval: s.config.CompactHashCheckTime, Patience: 2 * s.config.ElectionTimeout,
 		OnDamage: s.alarmOfDamage, Logger: s.config.Logger, Load: s.load,
@@ -49,7 +49,7 @@ func (s *Server) recordWrongData(cause error) error {
 	if cause == nil {
 		return nil
 	}
-	if err := os.WriteFile(filepath.Join(s.config.DataDir, comparison.RecordFile), []byte(cause.Error()+"\n"), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(s.config.DataDir, comparemembers.RecordFile), []byte(cause.Error()+"\n"), 0o600); err != nil {
 		s.config.Logger.Error("cannot record that the data is wrong", "error", err)
 	}
 	return s.config.wrongData(cause.Error())
@@ -57,9 +57,9 @@ func (s *Server) recordWrongData(cause error) error {
 
 // checkAtStart runs etcd's check, and lets the comparison confirm a difference. Without its record
 // the member would vote for a moment at each of its restarts.
-func (s *Server) checkAtStart(ctx context.Context, checker *corruption.Checker) error {
+func (s *Server) checkAtStart(ctx context.Context, checker *corruptcheck.Checker) error {
 	err := checker.CheckSelf(ctx)
-	if errors.Is(err, corruption.ErrCorrupt) && s.config.CompareMembers {
+	if errors.Is(err, corruptcheck.ErrCorrupt) && s.config.CompareMembers {
 		return cmp.Or(s.recordWrongData(s.checker.CompareOnce(ctx)), err)
 	}
 	return err
@@ -82,7 +82,7 @@ func (c *Config) wrongData(cause string) error {
 
 // refuseWrongData returns an error if the member has stopped because of its data, and still has it.
 func (c *Config) refuseWrongData(hasData bool) error {
-	file := filepath.Join(c.DataDir, comparison.RecordFile)
+	file := filepath.Join(c.DataDir, comparemembers.RecordFile)
 	cause, err := os.ReadFile(file)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -98,7 +98,7 @@ func (c *Config) refuseWrongData(hasData bool) error {
 }
 
 func (c *Config) forgetWrongData() error {
-	if err := os.Remove(filepath.Join(c.DataDir, comparison.RecordFile)); !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Remove(filepath.Join(c.DataDir, comparemembers.RecordFile)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil

@@ -12,9 +12,9 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"muster/kvserver/hint"
-	"muster/kvserver/internal/testclient"
 	"muster/kvserver/report"
 	"muster/kvserver/salvage"
+	"muster/kvserver/test/support/testclient"
 	"muster/kvserver/test/support/tier"
 	"muster/kvserver/test/support/wait"
 )

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/provision/pemfile"
+	"muster/pki/pemfile"
 )
 
 // copiesDir has a record of each export, at the path of its leaf: clients/app.crt has clients/exported/clients/app/PLACE.crt.

@@ -9,8 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"muster/provision/durable"
-	"muster/provision/shellword"
+	"muster/templates/shellword"
 )
 
 const (
@@ -83,7 +82,7 @@ func (d directory) open() error {
 	if err := d.keepKeysOutOfGit(hasCA); err != nil {
 		return fmt.Errorf("keep the certificate directory out of git: %w", err)
 	}
-	return durable.SyncDir(filepath.Dir(d.root))
+	return syncDir(filepath.Dir(d.root))
 }
 
 // readFile returns the bytes of a file. A private key that others can read is
@@ -125,7 +124,7 @@ func (d directory) writeFile(name string, content []byte, mode fs.FileMode) erro
 	if err := d.checkpoint(name + " renamed"); err != nil {
 		return err
 	}
-	if err := durable.SyncDir(filepath.Dir(path)); err != nil {
+	if err := syncDir(filepath.Dir(path)); err != nil {
 		return err
 	}
 	return d.checkpoint(name + " kept")
@@ -140,7 +139,7 @@ func (d directory) removeFile(name string) error {
 	if err != nil {
 		return err
 	}
-	if err := durable.SyncDir(filepath.Dir(d.path(name))); err != nil {
+	if err := syncDir(filepath.Dir(d.path(name))); err != nil {
 		return err
 	}
 	return d.checkpoint(name + " removed")
@@ -150,7 +149,7 @@ func (d directory) renameFile(from, to string) error {
 	if err := os.Rename(d.path(from), d.path(to)); err != nil {
 		return err
 	}
-	if err := durable.SyncDir(filepath.Dir(d.path(to))); err != nil {
+	if err := syncDir(filepath.Dir(d.path(to))); err != nil {
 		return err
 	}
 	return d.checkpoint(to + " named")
@@ -170,7 +169,7 @@ func (d directory) makeParents(dir string) error {
 	if err := os.Mkdir(d.path(dir), dirMode); err != nil {
 		return err
 	}
-	return durable.SyncDir(filepath.Dir(d.path(dir)))
+	return syncDir(filepath.Dir(d.path(dir)))
 }
 
 func writeSynced(path string, content []byte, mode fs.FileMode) error {
@@ -190,4 +189,16 @@ func temporaryName(base string) string { return "." + base + ".tmp" }
 
 func isTemporary(base string) bool {
 	return strings.HasPrefix(base, ".") && strings.HasSuffix(base, ".tmp")
+}
+
+// syncDir writes the entries of a directory to disk.
+func syncDir(path string) error {
+	f, err := os.Open(path)
+	if err == nil {
+		err = errors.Join(f.Sync(), f.Close())
+	}
+	if err != nil {
+		return fmt.Errorf("write the directory %s to disk: %w", path, err)
+	}
+	return nil
 }

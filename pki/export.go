@@ -12,8 +12,6 @@ import (
 	"slices"
 
 	"github.com/cloudflare/cfssl/helpers"
-
-	"muster/provision/durable"
 )
 
 // File is one file of an export.
@@ -86,7 +84,7 @@ func (s *Store) Export(dir string, files []File) (changed []string, err error) {
 		}
 		changed = append(changed, f.Name)
 	}
-	return changed, durable.SyncDir(dir)
+	return changed, syncDir(dir)
 }
 
 // checkReplaced refuses to replace a CA that was never this cluster's.

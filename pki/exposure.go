@@ -6,7 +6,7 @@ import (
 	"encoding/hex"
 	"slices"
 
-	"muster/provision/pemfile"
+	"muster/pki/pemfile"
 )
 
 // formerRecipient is a removed person, whose copy of the directory works while one of the CAs of

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/provision/pemfile"
+	"muster/pki/pemfile"
 )
 
 // Certificate is one certificate as a person wants to see it.

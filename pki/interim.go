@@ -9,7 +9,7 @@ import (
 	"github.com/cloudflare/cfssl/csr"
 	"github.com/cloudflare/cfssl/helpers"
 
-	"muster/provision/pemfile"
+	"muster/pki/pemfile"
 )
 
 // FormerNames returns the names in the peer certificate on a host that the spec no longer has. A

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/provision/pemfile"
+	"muster/pki/pemfile"
 )
 
 const loopbackIP = "127.0.0.1"

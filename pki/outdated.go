@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/provision/pemfile"
+	"muster/pki/pemfile"
 )
 
 // ErrOutdated is wrapped when the hosts have certificates from a later state of the directory.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/cloudflare/cfssl/helpers"
 
-	"muster/provision/pemfile"
+	"muster/pki/pemfile"
 )
 
 // Files that exist while one CA replaces another. What phase a rotation is in

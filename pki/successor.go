@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/provision/pemfile"
+	"muster/pki/pemfile"
 )
 
 // Succeeds says whether a certificate that somebody else has made with the

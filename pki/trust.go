@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"muster/provision/pemfile"
+	"muster/pki/pemfile"
 )
 
 // NameCAs names the certificates of a bundle in PEM that are in none of the other bundles. A name

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"time"
 
-	"muster/provision/adoption"
-	"muster/provision/converge"
-	"muster/provision/engine"
-	"muster/provision/install"
-	"muster/provision/internal/kube"
-	"muster/provision/internal/takeover"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/operation/adoption"
+	"muster/provision/internal/step/install"
+	"muster/provision/internal/step/kube"
+	"muster/provision/internal/step/oldetcd"
 	"muster/provision/inventory"
 )
 
@@ -145,7 +145,7 @@ func Adopt(ctx context.Context, cluster *inventory.Cluster, o Options, how Adopt
 			err = a.Do(ctx, append(adoptSteps(a), engine.Together("look for its key", a.ReportKeys))...)
 		}
 		if err == nil {
-			err = a.Do(ctx, append([]engine.Step{engine.EachHost("old data", takeover.Retire)}, backupSteps(s)...)...)
+			err = a.Do(ctx, append([]engine.Step{engine.EachHost("old data", oldetcd.Retire)}, backupSteps(s)...)...)
 		}
 	}
 	if err == nil && !how.NewCA { // with a new CA no kube-apiserver is ready before the operator gives it new files

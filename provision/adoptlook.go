@@ -12,13 +12,12 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"muster/provision/adoption"
-	"muster/provision/converge"
-	"muster/provision/engine"
-	"muster/provision/found"
-	"muster/provision/internal/takeover"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/operation/adoption"
+	"muster/provision/internal/step/oldetcd"
+	"muster/provision/internal/step/preflight"
 	"muster/provision/inventory"
-	"muster/provision/preflight"
 )
 
 // FoundEtcd is an etcd that somebody else has installed, as an inventory.
@@ -45,7 +44,7 @@ func FindEtcd(ctx context.Context, hosts *inventory.Cluster, o Options, server s
 	missing := engine.Together("find", func(context.Context) error {
 		problems, err := preflight.Examiner{Run: s.Run, Store: s.PKI}.Examine(s.Hosts, preflight.Privilege, preflight.AsRoot(func(e *preflight.Exam) error {
 			if a.Old(e.Name) == nil {
-				e.Problem(found.ErrNothing.Error(), "start it, as root or with a unit of the system, and name only hosts on which etcd is installed")
+				e.Problem(oldetcd.ErrNothing.Error(), "start it, as root or with a unit of the system, and name only hosts on which etcd is installed")
 			}
 			return nil
 		}))
@@ -59,7 +58,7 @@ func FindEtcd(ctx context.Context, hosts *inventory.Cluster, o Options, server s
 		engine.EachHost("facts", converge.Glance)); err != nil {
 		return nil, withJournals(ctx, s.Run, err)
 	}
-	byOthers := func(h inventory.Host) bool { return a.Old(h.Name).Installer != found.Kubeadm }
+	byOthers := func(h inventory.Host) bool { return a.Old(h.Name).Installer != oldetcd.Kubeadm }
 	if topology == "" && !slices.ContainsFunc(hosts.Hosts, byOthers) {
 		topology = inventory.Stacked
 	}
@@ -109,7 +108,7 @@ func describe(hosts *inventory.Cluster, a *adoption.Adoption, server string, top
 		}
 		f.Inventory.Hosts = append(f.Inventory.Hosts, one)
 	}
-	shared, own := found.Shared(flags)
+	shared, own := oldetcd.Shared(flags)
 	f.Inventory.Server.Binary, f.Inventory.Server.Flags = server, shared
 	f.Inventory.CompressLog = server == ""
 	for i := range f.Inventory.Hosts {
@@ -136,7 +135,7 @@ func describe(hosts *inventory.Cluster, a *adoption.Adoption, server string, top
 func separateNetworks(a *adoption.Adoption) map[string]inventory.Host {
 	all := map[string]inventory.Host{}
 	for _, h := range a.Hosts {
-		peers, clients := takeover.Networks(a.Old(h.Name).Etcd, h.Facts.Network)
+		peers, clients := oldetcd.Networks(a.Old(h.Name).Etcd, h.Facts.Network)
 		if clients == "" {
 			return nil
 		}
@@ -177,7 +176,7 @@ func describeClients(c *inventory.Cluster, a *adoption.Adoption) {
 				c.PKI.ExtraSANs = append(c.PKI.ExtraSANs, name)
 			}
 		}
-		if old.Installer == found.Kubeadm && old.ControlPlane && c.Topology != inventory.Stacked {
+		if old.Installer == oldetcd.Kubeadm && old.ControlPlane && c.Topology != inventory.Stacked {
 			apiservers = append(apiservers, inventory.APIServer{Address: h.Address})
 		}
 	}
@@ -227,7 +226,7 @@ func CheckAdoption(ctx context.Context, cluster *inventory.Cluster, o Options) (
 // CheckAdoptionWith is CheckAdoption for the options that Adopt will get.
 func CheckAdoptionWith(ctx context.Context, cluster *inventory.Cluster, o Options, how AdoptOptions) (*adoption.Takeover, error) {
 	a := how.adoption()
-	if err := inspect(ctx, cluster, o, a, engine.Together("examine", a.Examine), engine.Together("plan", a.PlanKubeadm(false))); err != nil {
+	if err := inspectOld(ctx, cluster, o, a, engine.Together("examine", a.Examine), engine.Together("plan", a.PlanKubeadm(false))); err != nil {
 		return nil, err
 	}
 	t := a.Describe()
@@ -243,7 +242,7 @@ func RehearseAdoption(ctx context.Context, cluster *inventory.Cluster, o Options
 // RehearseAdoptionWith is RehearseAdoption for the options that Adopt will get.
 func RehearseAdoptionWith(ctx context.Context, cluster *inventory.Cluster, o Options, how AdoptOptions) (result *adoption.Rehearsal, err error) {
 	a := how.adoption()
-	err = inspect(ctx, cluster, o, a,
+	err = inspectOld(ctx, cluster, o, a,
 		engine.Together("check/adoption", a.CheckRehearsal),
 		engine.Together("examine", a.Preflight),
 		engine.Together("plan", a.PlanKubeadm(false)),
@@ -255,8 +254,8 @@ func RehearseAdoptionWith(ctx context.Context, cluster *inventory.Cluster, o Opt
 	return result, err
 }
 
-// inspect looks at the hosts of an adoption without a lock, and takes further steps that only read.
-func inspect(ctx context.Context, cluster *inventory.Cluster, o Options, a *adoption.Adoption, steps ...engine.Step) (err error) {
+// inspectOld looks at the hosts of an adoption without a lock, and takes further steps that only read.
+func inspectOld(ctx context.Context, cluster *inventory.Cluster, o Options, a *adoption.Adoption, steps ...engine.Step) (err error) {
 	o = o.withDefaults()
 	if a.State, err = begin("adopt", cluster, o); err != nil {
 		return err

@@ -10,20 +10,18 @@ import (
 	"time"
 
 	"muster/pki"
-	"muster/provision/apiserver"
-	"muster/provision/converge"
-	"muster/provision/engine"
-	"muster/provision/install"
-	"muster/provision/internal/account"
-	"muster/provision/internal/clock"
+	"muster/provision/base/clock"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/inspect"
+	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/doctor"
-	"muster/provision/internal/evidence"
-	"muster/provision/internal/kube"
-	"muster/provision/internal/kube/kubekeys"
-	"muster/provision/internal/observe"
-	"muster/provision/internal/phase"
-	"muster/provision/internal/subject"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/host/phase"
+	"muster/provision/internal/operation/doctor"
+	"muster/provision/internal/step/apiserver"
+	"muster/provision/internal/step/install"
+	"muster/provision/internal/step/kube"
+	"muster/provision/internal/workstation/kubekeys"
 	"muster/provision/inventory"
 	"muster/provision/plan"
 )
@@ -76,7 +74,7 @@ func changeSteps(s *converge.State) []engine.Step {
 		engine.EachHost("unit", converge.ExceptRolling(install.Unit)),
 		engine.Together("start", func(ctx context.Context) error {
 			// A change of the server, or a recovery, that was killed before its switch may have left writes blocked.
-			s.Members.Ready.Blocked = subject.Of(s.Run).Phase().Phase == phase.Preparing
+			s.Members.Ready.Blocked = collector.TargetOf(s.Run).Phase().Phase == phase.Preparing
 			return s.StartMembers(ctx)
 		}),
 		engine.Together("isolate", s.Isolate),
@@ -109,7 +107,7 @@ func changeSteps(s *converge.State) []engine.Step {
 func installSteps(s *converge.State, between ...engine.Step) []engine.Step {
 	return slices.Concat([]engine.Step{
 		engine.Together("distribute", s.Programs.DistributePlanned(s.Run)),
-		engine.EachHost("account", account.CreateShared(s.Run)),
+		engine.EachHost("account", install.CreateSharedAccount(s.Run)),
 		engine.EachHost("directories", install.Directories),
 		engine.EachHost("programs", converge.ExceptRolling(s.Programs.Install)),
 	}, between, []engine.Step{engine.EachHost("files", s.InstallBeforeRoll)})
@@ -316,12 +314,12 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 		}
 		return nil, s.Changes(), err
 	}
-	if observe.RememberVerified(ctx, s) {
+	if inspect.RememberVerified(ctx, s) {
 		if err := s.Do(ctx, engine.Together("history/verified", failOnLostWrites(s))); err != nil {
 			return nil, s.Changes(), withJournals(ctx, s.Run, err)
 		}
 	}
-	observe.RememberKubernetes(s, s.Seen)
+	inspect.RememberKubernetes(s, s.Seen)
 	warnOfRivals(s)
 	warnOfClearSnapshots(s)
 	if err := endRestore(ctx, s); err != nil {
@@ -331,7 +329,7 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 		return nil, s.Changes(), err
 	}
 	if err := incomplete(ctx, s); err != nil {
-		observe.KeepPictures(ctx, s)
+		inspect.KeepPictures(ctx, s)
 		return nil, s.Changes(), err
 	}
 	report = &Report{Status: verified(ctx, s), OutdatedLists: s.OutdatedLists}
@@ -368,7 +366,7 @@ func (r *Report) Problems() []Finding { return slices.Concat(r.KubernetesDown, r
 
 // askStatus keeps the word "verified", which is about the members, from standing for the whole cluster.
 func (r *Report) askStatus(ctx context.Context, s *converge.State) {
-	seen := observe.Run(ctx, s, observe.Options{APIServers: true, Undecided: true})
+	seen := inspect.Run(ctx, s, inspect.Options{APIServers: true, Undecided: true})
 	writes := diagnosis.Judge(s.Cluster.Name, seen.Observation, seen.Findings).Kubernetes
 	r.KubernetesUnknown = writes == diagnosis.WritesUnknown
 	problems := findingsOf(slices.DeleteFunc(seen.Findings, func(f diagnosis.Finding) bool { return f.Warning }))
@@ -380,7 +378,7 @@ func (r *Report) askStatus(ctx context.Context, s *converge.State) {
 }
 
 func openPoints(s *converge.State) diagnosis.Findings {
-	return doctor.OpenPoints(s.Cluster, evidence.Expiry(s.Bundle.Hosts[s.Cluster.Hosts[0].Name].Server.Cert), RenewalAdvice(s.Cluster))
+	return doctor.OpenPoints(s.Cluster, collector.Expiry(s.Bundle.Hosts[s.Cluster.Hosts[0].Name].Server.Cert), RenewalAdvice(s.Cluster))
 }
 
 // warnOfOpenPoints is for a first apply that fails after it has created the cluster. The next one does not list them.
@@ -396,7 +394,7 @@ func warnOfOpenPoints(s *converge.State) {
 // warnOfRivals names an etcd that a person has only stopped to make room for a member.
 func warnOfRivals(s *converge.State) {
 	for _, h := range s.Hosts {
-		for _, r := range evidence.Rivals(h.Facts, h.Want.Member) {
+		for _, r := range collector.Rivals(h.Facts, h.Want.Member) {
 			f := r.Finding(h.Name)
 			s.Report(engine.Warning, "verify", h.Name, f.What+"; "+f.Remedy)
 		}

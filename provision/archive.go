@@ -12,35 +12,35 @@ import (
 
 	"muster/pki"
 	"muster/provision/archive"
-	"muster/provision/converge"
-	"muster/provision/engine"
+	"muster/provision/base/scratch"
 	"muster/provision/hint"
-	"muster/provision/internal/evidence"
-	"muster/provision/internal/sources"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/datasource"
+	"muster/provision/internal/collector"
+	"muster/provision/internal/engine"
 	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
-	"muster/provision/scratch"
 	"muster/provision/snapshot"
 )
 
 // ArchivePlace returns where the leader writes the continuous backup of a cluster. The URL is
 // empty if there is none.
-func ArchivePlace(cluster *inventory.Cluster) archive.Place { return sources.BackupPlace(cluster) }
+func ArchivePlace(cluster *inventory.Cluster) archive.Place { return datasource.BackupPlace(cluster) }
 
 // WithArchive calls do with a reader of a continuous backup that the workstation can reach.
 func WithArchive(ctx context.Context, o Options, place archive.Place, do func(archive.Reader) error) error {
-	return sources.Here(ctx, newPrograms(o.withDefaults()), nil, place, do)
+	return datasource.Here(ctx, newPrograms(o.withDefaults()), nil, place, do)
 }
 
 // withArchiveOf is WithArchive that also reads a directory which only the hosts have.
 func withArchiveOf(ctx context.Context, cluster *inventory.Cluster, o Options, place archive.Place, do func(archive.Reader) error) error {
-	if !sources.OnHosts(cluster, place) {
-		return sources.Here(ctx, newPrograms(o.withDefaults()), cluster.Backup, place, do)
+	if !datasource.OnHosts(cluster, place) {
+		return datasource.Here(ctx, newPrograms(o.withDefaults()), cluster.Backup, place, do)
 	}
 	return withReachable(ctx, "backup", cluster, o, func(s *converge.State) error {
-		tools := sources.Reader{Unlocked: true}
+		tools := datasource.Reader{Unlocked: true}
 		defer tools.TidyAll(ctx, s.Run)
-		return sources.WithBackup(ctx, s, &tools, place, do)
+		return datasource.WithBackup(ctx, s, &tools, place, do)
 	})
 }
 
@@ -84,7 +84,7 @@ func ListArchive(ctx context.Context, cluster *inventory.Cluster, o Options, pla
 		spans, err = listArchive(ctx, cluster, r)
 		return err
 	})
-	if errors.Is(err, sources.ErrEmpty) {
+	if errors.Is(err, datasource.ErrEmpty) {
 		return nil, nil
 	}
 	return spans, err
@@ -114,7 +114,7 @@ func ArchivedChanges(ctx context.Context, cluster *inventory.Cluster, o Options,
 
 func listArchive(ctx context.Context, cluster *inventory.Cluster, r archive.Reader) ([]archive.Span, error) {
 	spans, err := r.List(ctx)
-	known := evidence.ReadLedger(cluster).Value // without it the operator chooses among more histories
+	known := collector.ReadLedger(cluster).Value // without it the operator chooses among more histories
 	archive.MarkReplaced(spans, append(known.Replaced, known.ClusterID))
 	return spans, err
 }
@@ -211,19 +211,19 @@ const hostReach = 5 * time.Second
 func holdState(ctx context.Context, cluster *inventory.Cluster, o Options, want ArchiveRequest, candidates []archive.Span, limit time.Duration) (held *ArchivedState) {
 	own := want.Place == ArchivePlace(cluster) && cluster.Backup.EncryptTo() == ""
 	// A directory that the workstation has may not be the one of the hosts.
-	near := !filepath.IsAbs(want.Place.URL) || sources.OnHosts(cluster, want.Place)
+	near := !filepath.IsAbs(want.Place.URL) || datasource.OnHosts(cluster, want.Place)
 	decided := len(candidates) == 1 && candidates[0].History != ""
 	if !want.ForRestore || !own || !near || !decided {
 		return nil
 	}
 	err := withReachable(ctx, "restore", cluster, o, func(s *converge.State) error {
-		if len(s.Absent) > 0 || !sources.CanBuild(ctx, s) {
+		if len(s.Absent) > 0 || !datasource.CanBuild(ctx, s) {
 			return nil
 		}
 		if err := s.Lock(ctx); err != nil {
 			return err
 		}
-		var tools sources.Reader
+		var tools datasource.Reader
 		defer tools.TidyAll(ctx, s.Run)
 		file, state, err := tools.HoldState(ctx, s, candidates[0], want.At, limit)
 		if err == nil {

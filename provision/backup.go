@@ -4,10 +4,9 @@ import (
 	"context"
 	"sync"
 
-	"muster/provision/converge"
-	"muster/provision/engine"
-	"muster/provision/internal/evidence"
-	"muster/provision/internal/subject"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/collector"
+	"muster/provision/internal/engine"
 	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
 	"muster/provision/snapshot"
@@ -42,8 +41,8 @@ func Backup(ctx context.Context, cluster *inventory.Cluster, o Options, place sn
 // rememberSaved notes the cluster of a snapshot in the ledger. If the ledger has another one, only
 // the records of the hosts tell which of the two is the later.
 func rememberSaved(ctx context.Context, s *converge.State, saved *snapshot.Saved) {
-	known := evidence.ReadLedger(s.Cluster)
-	if known.State == evidence.Failed {
+	known := collector.ReadLedger(s.Cluster)
+	if known.State == collector.Failed {
 		s.Report(engine.Warning, "snapshot", "", known.Error+"; "+known.Hint)
 		return
 	}
@@ -55,7 +54,7 @@ func rememberSaved(ctx context.Context, s *converge.State, saved *snapshot.Saved
 	}
 	s.FindCopy()
 	s.Note(func(e *workstation.Ledger) {
-		if !e.SawOn(subject.Of(s.Run).Records(), saved.ClusterID, saved.Revision) {
+		if !e.SawOn(collector.TargetOf(s.Run).Records(), saved.ClusterID, saved.Revision) {
 			s.Report(engine.Warning, "snapshot", "", "the members were rolled back: the snapshot is of cluster "+saved.ClusterID+", "+
 				"which a restore has replaced; run muster status")
 		}

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"muster/provision/archive"
-	"muster/provision/calendar"
-	"muster/provision/internal/clock"
+	"muster/provision/base/clock"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/inventory"
+	"muster/provision/inventory/calendar"
 )
 
 // longestCatchUp bounds the wait of JudgeBackup. With longer intervals only the members can tell.

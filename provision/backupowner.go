@@ -7,30 +7,30 @@ import (
 	"fmt"
 	"slices"
 
-	"muster/provision/converge"
-	"muster/provision/engine"
-	"muster/provision/internal/evidence"
-	"muster/provision/internal/sources"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/datasource"
+	"muster/provision/internal/collector"
+	"muster/provision/internal/engine"
 )
 
 // checkBackupOwner keeps apply from directing a cluster to the backup of another one. A list of a bucket takes time, so it
 // is read only if a unit that names the location changes. The replacement of a member never waits for that.
-func checkBackupOwner(ctx context.Context, s *converge.State, seen *evidence.Result) error {
-	to := sources.BackupPlace(s.Cluster).URL
+func checkBackupOwner(ctx context.Context, s *converge.State, seen *collector.Result) error {
+	to := datasource.BackupPlace(s.Cluster).URL
 	if to == "" || s.SparesPlace() || len(s.Replaces) > 0 || !slices.ContainsFunc(s.Hosts, changesBackupWriter) {
 		return nil
 	}
 	spans := seen.Spans()
-	if seen.Evidence.Store.State == evidence.NotAsked {
-		tools := &sources.Reader{Unlocked: true}
+	if seen.Evidence.Store.State == collector.NotAsked {
+		tools := &datasource.Reader{Unlocked: true}
 		defer tools.TidyAll(ctx, s.Run)
 		var err error
-		if spans, err = sources.Spans(ctx, s, tools); err != nil { // the members check the location, too
+		if spans, err = datasource.Spans(ctx, s, tools); err != nil { // the members check the location, too
 			s.Log.Debug("cannot read whose backup the location has", "to", to, "error", err)
 			return ctx.Err()
 		}
 	}
-	return sources.CheckOwner(s, spans, "")
+	return datasource.CheckOwner(s, spans, "")
 }
 
 func changesBackupWriter(h *engine.Host) bool {

@@ -5,13 +5,12 @@ import (
 	"slices"
 	"strings"
 
-	"muster/provision/converge"
-	"muster/provision/engine"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/datasource"
+	"muster/provision/internal/cluster/inspect"
+	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/evidence"
-	"muster/provision/internal/observe"
-	"muster/provision/internal/sources"
-	"muster/provision/internal/subject"
+	"muster/provision/internal/engine"
 )
 
 // backupSteps come last, so that an outage of the store delays no change of the cluster. A
@@ -20,9 +19,9 @@ func backupSteps(s *converge.State) []engine.Step {
 	if ArchivePlace(s.Cluster).URL == "" {
 		return nil
 	}
-	name, verify := "continuous backup", sources.VerifyBackup
+	name, verify := "continuous backup", datasource.VerifyBackup
 	if s.Cluster.SendsSnapshots() {
-		name, verify = "backup location", sources.VerifySending
+		name, verify = "backup location", datasource.VerifySending
 	}
 	return []engine.Step{engine.Together(name, func(ctx context.Context) error {
 		if s.SparesPlace() {
@@ -37,14 +36,14 @@ func backupSteps(s *converge.State) []engine.Step {
 		switch {
 		case ctx.Err() != nil:
 		case err == nil:
-			for _, f := range diagnosis.OfBackupDirs(evidence.ReadBackupDirs(ctx, subject.Of(s.Run))) {
+			for _, f := range diagnosis.OfBackupDirs(collector.ReadBackupDirs(ctx, collector.TargetOf(s.Run))) {
 				s.Report(engine.Warning, name, f.Where, strings.TrimSuffix(f.What+"; "+f.Remedy, "; "))
 			}
 		case diagnosis.Verb(s.Operation) != diagnosis.Apply:
 			s.Report(engine.Warning, name, "", err.Error()+"; the cluster has no current backup until that is repaired, and muster doctor names the fix")
 			return nil
 		default:
-			observe.RememberVerified(ctx, s) // the cluster exists, although the run fails
+			inspect.RememberVerified(ctx, s) // the cluster exists, although the run fails
 		}
 		return err
 	})}

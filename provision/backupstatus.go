@@ -3,8 +3,8 @@ package provision
 import (
 	"time"
 
+	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/evidence"
 )
 
 // BackupStatus is the state of the backups that the cluster makes by itself.
@@ -19,7 +19,7 @@ type BackupStatus struct {
 	Periodic bool `json:"periodic,omitempty"`
 }
 
-func backupStatusOf(r *evidence.Result) *BackupStatus {
+func backupStatusOf(r *collector.Result) *BackupStatus {
 	status := &BackupStatus{}
 	if b := r.Backup; b != nil && !mayBeApart(r) {
 		status.Complete, status.Verified, status.Periodic = b.Complete, b.Verified, b.Periodic
@@ -36,7 +36,7 @@ func backupStatusOf(r *evidence.Result) *BackupStatus {
 
 // mayBeApart reports whether the backup that the leader calls complete may be on its own disk. WatchStatus reads
 // no directories, so it goes by the followers.
-func mayBeApart(r *evidence.Result) bool {
+func mayBeApart(r *collector.Result) bool {
 	if r.Evidence.Setup.Inspects {
 		return r.Findings.WritesApart()
 	}

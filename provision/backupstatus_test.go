@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/evidence"
 )
 
 func TestBackupOnTheDiskOfTheLeaderIsNotCalledComplete(t *testing.T) {
@@ -20,7 +20,7 @@ func TestBackupOnTheDiskOfTheLeaderIsNotCalledComplete(t *testing.T) {
 		"watch, all followers see it":   {false, true, time.Time{}, nil},
 		"watch, a follower misses some": {false, false, now.Add(-time.Hour), nil},
 	} {
-		r := &evidence.Result{Findings: c.found}
+		r := &collector.Result{Findings: c.found}
 		r.Backup, r.Evidence.Setup.Inspects = &diagnosis.Backup{Complete: now, Unseen: c.unseen}, c.inspects
 		if got := backupStatusOf(r); got.Complete.IsZero() == c.complete {
 			t.Errorf("%s: %+v", name, got)

@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"muster/pki"
-	"muster/provision/desired"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/doctor"
+	"muster/provision/internal/host/desired"
+	"muster/provision/internal/operation/doctor"
 	"muster/provision/inventory"
 )
 

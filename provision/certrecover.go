@@ -10,13 +10,13 @@ import (
 	"sync"
 
 	"muster/pki"
-	"muster/provision/apiserver"
-	"muster/provision/desired"
-	"muster/provision/engine"
+	"muster/pki/pemfile"
 	"muster/provision/hint"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/host/desired"
+	"muster/provision/internal/operation/rotation"
+	"muster/provision/internal/step/apiserver"
 	"muster/provision/inventory"
-	"muster/provision/pemfile"
-	"muster/provision/rotation"
 )
 
 // Recovery is what RecoverCertificates has brought back.

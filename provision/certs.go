@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"muster/pki"
-	"muster/provision/converge"
-	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/kube"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/operation/rotation"
+	"muster/provision/internal/step/kube"
 	"muster/provision/inventory"
-	"muster/provision/rotation"
 )
 
 // renewalSteps is how a renewal begins. It can leave out a minority of the hosts.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"muster/pki"
-	"muster/provision/desired"
+	"muster/provision/internal/host/desired"
 	"muster/provision/inventory"
 )
 

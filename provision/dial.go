@@ -5,7 +5,7 @@ import (
 	"net"
 	"strings"
 
-	"muster/provision/internal/memberconn"
+	"muster/provision/internal/etcd/connpool"
 	"muster/provision/inventory"
 )
 
@@ -30,7 +30,7 @@ func DialMembers(ctx context.Context, cluster *inventory.Cluster, o Options) (me
 	for i, h := range r.Hosts {
 		if address := strings.TrimPrefix(h.ClientURL(), "https://"); unreachable[i] == nil {
 			members[address] = func(ctx context.Context) (net.Conn, error) {
-				return memberconn.Through(h.Remote).DialContext(ctx, "tcp", address)
+				return connpool.Through(h.Remote).DialContext(ctx, "tcp", address)
 			}
 		}
 	}

@@ -8,9 +8,9 @@ import (
 	"io"
 	"sync"
 
-	"muster/provision/desired"
-	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/host/desired"
 	"muster/provision/inventory"
 	"muster/provision/remote"
 )

@@ -10,15 +10,15 @@ import (
 	"strings"
 	"time"
 
-	"muster/provision/converge"
-	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/inspect"
+	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/evidence"
-	"muster/provision/internal/kube"
-	"muster/provision/internal/observe"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/step/kube"
+	"muster/provision/internal/step/preflight"
 	"muster/provision/inventory"
-	"muster/provision/preflight"
 )
 
 // DefaultReturnTimeout is the default of RollingOptions.ReturnTimeout. A server can take minutes to test its memory.
@@ -195,7 +195,7 @@ func (r *rolling) confirmPauses(ctx context.Context) error {
 		if !slices.ContainsFunc(seats, func(one seat) bool { return one.State == s }) {
 			continue
 		}
-		voters := len(observe.Run(ctx, s, observe.Options{Looked: true, Undecided: true}).Voters)
+		voters := len(inspect.Run(ctx, s, inspect.Options{Looked: true, Undecided: true}).Voters)
 		if s.Findings = s.Seen.Findings; voters > fragile || r.how.ConfirmPause == nil {
 			continue
 		}
@@ -235,7 +235,7 @@ func (r *rolling) run(ctx context.Context) error {
 		finished = append(finished, t)
 	}
 	for _, s := range r.all {
-		observe.KeepPictures(ctx, s)
+		inspect.KeepPictures(ctx, s)
 	}
 	if len(r.unknown) > 0 {
 		err := fmt.Errorf("all hosts work, but it is not known whether the command has succeeded on %s: a reboot has cut it off", strings.Join(r.unknown, ", "))
@@ -284,7 +284,7 @@ func (r *rolling) next(ctx context.Context) (*engine.Host, error) {
 func (r *rolling) prepare(ctx context.Context, machine *engine.Host) (kube.Working, error) {
 	seats := r.seats(machine)
 	for _, one := range seats {
-		one.Findings = observe.Run(ctx, one.State, observe.Options{Fitness: true, Undecided: true}).Findings
+		one.Findings = inspect.Run(ctx, one.State, inspect.Options{Fitness: true, Undecided: true}).Findings
 		if err := refuseOtherCluster(one.State); err != nil {
 			return kube.Working{}, err
 		}
@@ -334,13 +334,13 @@ func (r *rolling) refuseUnfinished(ctx context.Context) error {
 			continue
 		}
 		asked = append(asked, h)
-		pending, err := evidence.ReadUnfinished(ctx, h.Remote)
+		pending, err := collector.ReadUnfinished(ctx, h.Remote)
 		if err != nil {
 			return engine.Local(fmt.Errorf("%s: %w", h.Name, err))
 		}
 		if pending != "" {
 			return engine.Local(hint.Add(fmt.Errorf("%s is not done with an earlier command: %s", h.Name, pending),
-				"wait until that has ended and the host works again, or delete "+evidence.CommandMark+" there if it restarts nothing"))
+				"wait until that has ended and the host works again, or delete "+collector.CommandMark+" there if it restarts nothing"))
 		}
 	}
 	return nil

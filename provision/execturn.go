@@ -9,12 +9,12 @@ import (
 	"syscall"
 	"time"
 
-	"muster/provision/converge"
-	"muster/provision/engine"
+	"muster/provision/base/clock"
 	"muster/provision/hint"
-	"muster/provision/internal/clock"
-	"muster/provision/internal/evidence"
-	"muster/provision/internal/kube"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/collector"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/step/kube"
 	"muster/provision/remote"
 )
 
@@ -32,7 +32,7 @@ type turn struct {
 	working kube.Working
 
 	id     string
-	before evidence.Aftermath
+	before collector.Aftermath
 	result ExecResult
 	// cutOff reports that the command has no exit status of its own. Only a reboot explains that.
 	cutOff bool
@@ -43,14 +43,14 @@ type turn struct {
 // take runs the command, and waits until the machine works again.
 func (t *turn) take(ctx context.Context) (err error) {
 	t.id = rand.Text()
-	if t.before, err = evidence.MarkCommand(ctx, t.machine.Remote, t.id); err != nil {
+	if t.before, err = collector.MarkCommand(ctx, t.machine.Remote, t.id); err != nil {
 		return err
 	}
 	if t.before.Stopping() {
 		return hint.Add(fmt.Errorf("%s is shutting down", t.machine.Name), "wait until it is back")
 	}
 	command := t.exec.command()
-	command.Functions = evidence.CommandPrelude(t.id)
+	command.Functions = collector.CommandPrelude(t.id)
 	if t.how.Output != nil {
 		command.Stdout, command.Stderr = t.how.Output(t.machine.Name)
 	}
@@ -188,7 +188,7 @@ func (t *turn) look(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := evidence.UnmarkCommand(ctx, t.machine.Remote, t.id); err != nil {
+	if err := collector.UnmarkCommand(ctx, t.machine.Remote, t.id); err != nil {
 		return err
 	}
 	if t.result.Rebooted {
@@ -215,7 +215,7 @@ func (t *turn) reconnect(ctx context.Context) error {
 
 // idle returns nil if the machine has nothing more to do because of the command.
 func (t *turn) idle(ctx context.Context) error {
-	now, err := evidence.ReadAftermath(ctx, t.machine.Remote, t.id)
+	now, err := collector.ReadAftermath(ctx, t.machine.Remote, t.id)
 	if err != nil {
 		return waiting{"the host does not answer", err}
 	}

@@ -11,13 +11,13 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"muster/pki"
-	"muster/provision/converge"
-	"muster/provision/engine"
+	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/kube"
-	"muster/provision/preflight"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/host/supervisor"
+	"muster/provision/internal/step/kube"
+	"muster/provision/internal/step/preflight"
 	"muster/provision/remote"
-	"muster/provision/runner"
 )
 
 // Failure is an operation that ended before its goal. It carries what the
@@ -203,7 +203,7 @@ func (f *Failure) concerns(h *engine.Host) bool {
 func askHost(ctx context.Context, h *engine.Host) *Diagnosis {
 	result, err := h.Remote.Run(ctx, remote.Command{
 		Label:     "read the journal",
-		Functions: runner.Functions(h.Want), Script: unitAndJournalScript,
+		Functions: supervisor.Functions(h.Want), Script: unitAndJournalScript,
 		Args:    []string{fmt.Sprint(journalLines)},
 		AsLogin: h.Remote.Privilege().Problem != "",
 	})

@@ -7,14 +7,14 @@ import (
 	"strings"
 
 	"muster/pki"
-	"muster/provision/converge"
-	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/inspect"
+	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/evidence"
-	"muster/provision/internal/observe"
-	"muster/provision/plan"
-	"muster/provision/preflight"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/host/planning"
+	"muster/provision/internal/step/preflight"
 )
 
 // Finding is something that is not as it should be. Its JSON form is stable.
@@ -61,15 +61,15 @@ func findingsOf(all diagnosis.Findings) []Finding {
 
 // findCauses gives an operation the diagnosis of the cluster. The facts of the hosts must be known.
 // Only a replacement depends on a comparison of the keys.
-func findCauses(ctx context.Context, s *converge.State) *evidence.Result {
-	found := &evidence.Result{}
+func findCauses(ctx context.Context, s *converge.State) *collector.Result {
+	found := &collector.Result{}
 	begun := slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool {
 		// A member that has joined proves a cluster, even if its run ended before it recorded the IDs.
-		bootstrap, _ := plan.BootstrapOf(h.Facts.Files[h.Unit().Path].Text)
+		bootstrap, _ := planning.BootstrapOf(h.Facts.Files[h.Unit().Path].Text)
 		return bootstrap.State == "existing" || h.Facts.Record.ClusterID != "" || h.Facts.MemberFile != "" && !wasInstalled(h) || h.Facts.Restoring.Snapshot != ""
 	})
 	if begun || bare(s) { // otherwise the first apply was interrupted
-		found = observe.Run(ctx, s, observe.Options{Looked: true, Compare: len(s.Replaces) > 0})
+		found = inspect.Run(ctx, s, inspect.Options{Looked: true, Compare: len(s.Replaces) > 0})
 	}
 	if err := found.Evidence.Ledger.Err(); err != nil && begun {
 		s.Report(engine.Warning, "survey", "", err.Error()+", so it is unknown whether the members were rolled back")
@@ -105,7 +105,7 @@ func refuseOtherCluster(s *converge.State) error {
 // failOnLostWrites observes the members again after their start, and fails if they lack writes or cannot be asked.
 func failOnLostWrites(s *converge.State) func(context.Context) error {
 	return func(ctx context.Context) error {
-		seen := observe.Run(ctx, s, observe.Options{})
+		seen := inspect.Run(ctx, s, inspect.Options{})
 		f, found := seen.Findings.Having(diagnosis.DoubtsHistory).First()
 		switch {
 		case ctx.Err() != nil:
@@ -116,7 +116,7 @@ func failOnLostWrites(s *converge.State) func(context.Context) error {
 			return engine.Local(hint.Add(errors.New("it is not known whether the members were rolled back: none of them answers now"),
 				"run muster status"))
 		}
-		observe.Remember(s, seen)
+		inspect.Remember(s, seen)
 		return nil
 	}
 }

@@ -3,9 +3,9 @@ package provision
 import (
 	"context"
 
-	"muster/provision/converge"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/inspect"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/observe"
 	"muster/provision/inventory"
 )
 
@@ -60,7 +60,7 @@ func CheckTakeDown(ctx context.Context, cluster *inventory.Cluster, o Options, d
 		return err
 	}
 	defer finish(s, o)
-	seen := observe.Run(ctx, s, observe.Options{Unreachable: reach(ctx, s.Run), Undecided: true, APIServers: down.Reboots})
+	seen := inspect.Run(ctx, s, inspect.Options{Unreachable: reach(ctx, s.Run), Undecided: true, APIServers: down.Reboots})
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}

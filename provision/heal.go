@@ -9,15 +9,15 @@ import (
 	"strings"
 	"time"
 
-	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/cluster/inspect"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/hostdata"
-	"muster/provision/internal/observe"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/host/hostdata"
+	"muster/provision/internal/operation/rotation"
 	"muster/provision/inventory"
 	"muster/provision/plan"
 	"muster/provision/remote"
-	"muster/provision/rotation"
 )
 
 // Healing is what Heal did.
@@ -123,7 +123,7 @@ func findDamaged(ctx context.Context, cluster *inventory.Cluster, o Options) (st
 	if err := someReached(s.Run, unreachable); err != nil {
 		return "", withJournals(ctx, s.Run, err)
 	}
-	seen := observe.Run(ctx, s, observe.Options{Unreachable: unreachable, Compare: true})
+	seen := inspect.Run(ctx, s, inspect.Options{Unreachable: unreachable, Compare: true})
 	found := seen.Findings
 	if f, blocked := found.Blocking(); blocked {
 		return "", hint.Add(fmt.Errorf("%s: %s", f.Where, f.What), f.Remedy)

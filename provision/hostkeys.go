@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"muster/provision/engine"
+	"muster/provision/internal/engine"
 	"muster/provision/inventory"
 	"muster/provision/remote"
 )

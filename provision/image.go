@@ -8,7 +8,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/version"
 
-	"muster/provision/image"
+	"muster/provision/internal/host/image"
 )
 
 // ImageName is the name that the image of one architecture has on the hosts of a

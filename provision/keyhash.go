@@ -7,9 +7,9 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"muster/provision/engine"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/step/membership"
 	"muster/provision/inventory"
-	"muster/provision/membership"
 )
 
 // KeyHash returns the hash of all keys up to a revision, from a member of the cluster that has

@@ -1,7 +1,7 @@
 package provision
 
 import (
-	"muster/provision/internal/kube"
+	"muster/provision/internal/step/kube"
 	"muster/provision/inventory"
 )
 

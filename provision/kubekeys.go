@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"muster/pki"
-	"muster/provision/internal/kube/kubekeys"
+	"muster/provision/internal/workstation/kubekeys"
 	"muster/provision/inventory"
 )
 

@@ -11,10 +11,10 @@ import (
 	"sync"
 	"time"
 
-	"muster/provision/desired"
-	"muster/provision/engine"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/host/desired"
+	"muster/provision/internal/host/journal"
 	"muster/provision/inventory"
-	"muster/provision/journal"
 	"muster/provision/remote"
 )
 

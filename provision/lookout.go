@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"muster/pki"
-	"muster/provision/converge"
-	"muster/provision/desired"
-	"muster/provision/engine"
-	"muster/provision/internal/clock"
+	"muster/provision/base/clock"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/evidence"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/host/desired"
 	"muster/provision/inventory"
 )
 
@@ -31,7 +31,7 @@ type lookout struct {
 
 	// status and seen are the latest look, and earlier has the findings of those before it.
 	status  *Status
-	seen    *evidence.Result
+	seen    *collector.Result
 	earlier diagnosis.Findings
 	looks   int
 }

@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
-	"muster/provision/engine"
+	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/evidence"
+	"muster/provision/internal/engine"
 	"muster/provision/inventory"
 )
 
@@ -23,7 +23,7 @@ func TestJobPrintsEveryKindOfFinding(t *testing.T) {
 			var mail string
 			f := diagnosis.Finding{Where: "a", Code: kind.Code, What: "cause", Remedy: "fix", Warning: true}
 			watch := lookout{
-				cluster: &inventory.Cluster{IgnoreWarnings: ignored}, seen: &evidence.Result{Findings: diagnosis.Findings{f}},
+				cluster: &inventory.Cluster{IgnoreWarnings: ignored}, seen: &collector.Result{Findings: diagnosis.Findings{f}},
 				earlier: diagnosis.Findings{f}, looks: 2, o: Options{Reporter: reportFunc(func(e engine.Event) { mail += e.Host + ": " + e.Text })},
 			}
 			if watch.reportFindings(); (mail == "a: cause; fix") != (ignored == nil) {

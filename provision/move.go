@@ -7,15 +7,15 @@ import (
 	"slices"
 	"strings"
 
-	"muster/provision/converge"
-	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/evidence"
-	"muster/provision/plan"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/collector"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/host/planning"
 )
 
 // surveyMove surveys a cluster whose inventory has only new hosts. They join it, and then its members leave.
-func surveyMove(ctx context.Context, s *converge.State, seen *evidence.Result) error {
+func surveyMove(ctx context.Context, s *converge.State, seen *collector.Result) error {
 	s.Members.Former, s.Findings = seen.Original.Endpoints, nil // the findings are about the missing members
 	if err := s.Survey(ctx); err != nil {
 		return err
@@ -33,7 +33,7 @@ func surveyMove(ctx context.Context, s *converge.State, seen *evidence.Result) e
 	return nil
 }
 
-func checkMoving(s *converge.State, seen *evidence.Result, l plan.Listed) error {
+func checkMoving(s *converge.State, seen *collector.Result, l planning.Listed) error {
 	switch {
 	case slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return slices.Contains(l.PeerURLs, h.Want.Member.PeerURL) }):
 		return nil // an earlier run has added it

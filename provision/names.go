@@ -9,11 +9,11 @@ import (
 	"sync"
 	"time"
 
-	"muster/provision/converge"
-	"muster/provision/engine"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/host/actual"
 	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
-	"muster/provision/observed"
 	"muster/provision/remote"
 )
 
@@ -113,7 +113,7 @@ func recordedNames(ctx context.Context, s *converge.State) map[int]string {
 // recordTimeout keeps a host whose disk hangs from stopping every command.
 const recordTimeout = 10 * time.Second
 
-func readRecord(ctx context.Context, h *engine.Host) (record observed.Record, err error) {
+func readRecord(ctx context.Context, h *engine.Host) (record actual.Record, err error) {
 	if err := engine.Connect(ctx, h); err != nil {
 		return record, err
 	}

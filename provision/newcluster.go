@@ -8,13 +8,13 @@ import (
 	"strings"
 	"time"
 
-	"muster/provision/converge"
-	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/inspect"
+	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/evidence"
-	"muster/provision/internal/observe"
-	"muster/provision/observed"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/host/actual"
 )
 
 // ErrExisted is wrapped when Apply would create an empty cluster in the place of one that existed.
@@ -23,13 +23,13 @@ var ErrExisted = errors.New("apply would create an empty cluster")
 // bare reports whether no host has, or is known to have had, a member.
 func bare(s *converge.State) bool {
 	return len(s.Replaces)+len(s.Members.Former) == 0 && !slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool {
-		return h.Facts.Data == observed.DataFilled || h.Facts.Unit.Running() || h.Facts.Record.ClusterID != ""
+		return h.Facts.Data == actual.DataFilled || h.Facts.Unit.Running() || h.Facts.Record.ClusterID != ""
 	})
 }
 
 // refuseExisted refuses to create a cluster of which the workstation or the backup place shows
 // that it existed: its clients would take the empty one for it.
-func refuseExisted(o Options, s *converge.State, seen *evidence.Result) error {
+func refuseExisted(o Options, s *converge.State, seen *collector.Result) error {
 	if o.NewCluster || !bare(s) {
 		return nil
 	}
@@ -58,7 +58,7 @@ func refuseExisted(o Options, s *converge.State, seen *evidence.Result) error {
 func forgetEnded(s *converge.State) func(context.Context) error {
 	return func(context.Context) error {
 		if bare(s) {
-			observe.Forget(s)
+			inspect.Forget(s)
 		}
 		return nil
 	}

@@ -12,10 +12,10 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"muster/provision/internal/test/testenv"
 	"muster/provision/inventory"
 	"muster/provision/remote"
 	"muster/provision/simulated"
+	"muster/provision/test/support/testenv"
 )
 
 func TestMain(m *testing.M) {
@@ -23,7 +23,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// oneHost is for the few tests that need a member and the insides of this package. All others are in internal/test/clusters.
+// oneHost is for the few tests that need a member and the insides of this package. All others are in test/simulated/clusters.
 type oneHost struct {
 	t    *testing.T
 	dir  string

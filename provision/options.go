@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"muster/pki"
-	"muster/provision/converge"
-	"muster/provision/desired"
-	"muster/provision/engine"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/host/desired"
 	"muster/provision/inventory"
 	"muster/provision/plan"
 	"muster/provision/remote"

@@ -6,8 +6,9 @@ import (
 	"strings"
 
 	"muster/kvserver/report"
-	"muster/provision/converge"
-	"muster/provision/etcdversion"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/etcd/etcdbinary"
+	"muster/provision/internal/host/planning"
 	"muster/provision/plan"
 	"muster/provision/remote"
 )
@@ -19,7 +20,7 @@ func overview(ctx context.Context, s *converge.State, installed map[string]strin
 	names := map[*remote.Payload]string{}
 	for _, h := range s.Hosts {
 		view := s.Roster.Views[h.Name]
-		switch restarts := plan.Restarts(h.Planned); {
+		switch restarts := planning.Restarts(h.Planned); {
 		case !wasInstalled(h):
 			o.NewHosts = append(o.NewHosts, h.Name)
 		case restarts && view.Leader != 0 && view.Leader == view.MemberID:
@@ -60,7 +61,7 @@ func serverName(program []byte) string {
 	if release := report.ReleaseOfProgram(program); release != "" {
 		return "musterd " + release
 	}
-	if version := etcdversion.Of(program); version != nil {
+	if version := etcdbinary.VersionOf(program); version != nil {
 		return "etcd " + version.String()
 	}
 	return "server.binary"

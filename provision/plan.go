@@ -4,18 +4,18 @@ import (
 	"context"
 	"errors"
 
-	"muster/provision/converge"
-	"muster/provision/engine"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/evidence"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/step/preflight"
 	"muster/provision/inventory"
 	"muster/provision/plan"
-	"muster/provision/preflight"
 )
 
 // planSteps determine what is to be done on hosts whose state is known. They change nothing.
 func planSteps(o Options, s *converge.State) []engine.Step {
-	var seen *evidence.Result
+	var seen *collector.Result
 	var installed map[string]string
 	return []engine.Step{
 		engine.Together("survey", func(ctx context.Context) error {

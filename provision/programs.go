@@ -19,9 +19,9 @@ import (
 	"go.etcd.io/etcd/api/v3/version"
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 
-	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/image"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/host/image"
 	"muster/provision/remote"
 )
 

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"muster/provision/internal/test/testenv"
 	"muster/provision/remote"
+	"muster/provision/test/support/testenv"
 )
 
 // program is the smallest file that says which machine it is for, and some

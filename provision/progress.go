@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"muster/provision/engine"
-	"muster/provision/internal/meter"
+	"muster/provision/base/meter"
+	"muster/provision/internal/engine"
 )
 
 // metered returns a context in which long passes on the workstation are reported.

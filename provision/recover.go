@@ -7,15 +7,15 @@ import (
 	"slices"
 	"time"
 
-	"muster/provision/converge"
-	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/operation/recovery"
+	"muster/provision/internal/operation/restore"
+	"muster/provision/internal/step/preflight"
+	"muster/provision/internal/step/service"
 	"muster/provision/inventory"
-	"muster/provision/preflight"
-	"muster/provision/recovery"
-	"muster/provision/restore"
-	"muster/provision/service"
 )
 
 // RecoverOptions say how a cluster is rebuilt.

@@ -9,12 +9,11 @@ import (
 	"github.com/coreos/go-semver/semver"
 
 	"muster/kvserver/report"
-	"muster/provision/converge"
-	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/evidence"
-	"muster/provision/internal/subject"
+	"muster/provision/internal/engine"
 	"muster/provision/remote"
 )
 
@@ -61,7 +60,7 @@ func checkReleases(ctx context.Context, s *converge.State, o Options) (map[strin
 // checkJoiningReleases refuses a musterd for a new host that could not replace that of a running member either.
 func checkJoiningReleases(ctx context.Context, s *converge.State, o Options) error {
 	joining := s.Only(func(h *engine.Host) bool { return h.Role.New() })
-	running := sync.OnceValue(func() []evidence.Server { return s.RunningServers(ctx) })
+	running := sync.OnceValue(func() []collector.Server { return s.RunningServers(ctx) })
 	for _, h := range joining {
 		program, err := s.Programs.Find(ctx, converge.ServerProgram, h.Server.Binary, h.Facts.Architecture())
 		if err != nil {
@@ -89,7 +88,7 @@ func checkJoiningReleases(ctx context.Context, s *converge.State, o Options) err
 // installedRelease asks the member, or else its program. For a stopped pod and for data without a
 // program, it takes the release of the muster that has verified the host last.
 func installedRelease(ctx context.Context, h *engine.Host) string {
-	if running := evidence.ReadMetrics(ctx, subject.Host(h)).Value.Release; running != "" {
+	if running := collector.ReadMetrics(ctx, collector.TargetHost(h)).Value.Release; running != "" {
 		return running
 	}
 	if !h.Unit().IsPod() {
@@ -107,7 +106,7 @@ func (s *Status) readReleases(ctx context.Context, r *converge.State) {
 	var all sync.WaitGroup
 	for i, h := range r.Hosts {
 		if m := &s.Members[i]; m.ID != "" {
-			all.Go(func() { m.ServerRelease = evidence.ReadMetrics(ctx, subject.Host(h)).Value.Release })
+			all.Go(func() { m.ServerRelease = collector.ReadMetrics(ctx, collector.TargetHost(h)).Value.Release })
 		}
 	}
 	all.Wait()

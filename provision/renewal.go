@@ -7,15 +7,15 @@ import (
 	"slices"
 	"time"
 
-	"muster/provision/apiserver"
-	"muster/provision/converge"
-	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/kube"
-	"muster/provision/internal/observe"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/inspect"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/operation/rotation"
+	"muster/provision/internal/step/apiserver"
+	"muster/provision/internal/step/kube"
 	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
-	"muster/provision/rotation"
 )
 
 // RenewCertificates renews the leaves that are due, and then reports the findings of GetStatus as
@@ -139,12 +139,12 @@ func renew(ctx context.Context, r *rotation.Rotation, which Renewal) error {
 		noteShared(r.State)
 	}
 	presentNewCertificate(ctx, r.State)
-	observe.RememberKubernetes(r.State, r.Seen)
+	inspect.RememberKubernetes(r.State, r.Seen)
 	if err := stillWorks(ctx, r.State, kubernetes); err != nil {
 		return err
 	}
 	if r.Incomplete() == nil {
-		observe.KeepPictures(ctx, r.State)
+		inspect.KeepPictures(ctx, r.State)
 	}
 	return nil
 }

@@ -5,17 +5,17 @@ import (
 	"errors"
 	"slices"
 
-	"muster/provision/apiserver"
-	"muster/provision/converge"
-	"muster/provision/engine"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/inspect"
+	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/evidence"
-	"muster/provision/internal/hostdata"
-	"muster/provision/internal/kube"
-	"muster/provision/internal/observe"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/host/hostdata"
+	"muster/provision/internal/operation/removal"
+	"muster/provision/internal/step/apiserver"
+	"muster/provision/internal/step/kube"
 	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
-	"muster/provision/removal"
 )
 
 // ErrDeclined is returned when the operator does not confirm a Reset.
@@ -140,12 +140,12 @@ func Reset(ctx context.Context, cluster *inventory.Cluster, o Options, reset Res
 		reset.Saved(last.file)
 	}
 	// A reset with an inventory of some hosts does not end the cluster.
-	elsewhere := r.Outlived() || evidence.Remembered(cluster).Value.Unlisted > 0
+	elsewhere := r.Outlived() || collector.Remembered(cluster).Value.Unlisted > 0
 	if elsewhere && reset.Elsewhere != nil {
 		reset.Elsewhere()
 	}
 	if reset.Data && !elsewhere {
-		observe.Forget(s)
+		inspect.Forget(s)
 	}
 	return r.Changes(), nil
 }
@@ -179,7 +179,7 @@ func Remove(ctx context.Context, cluster *inventory.Cluster, o Options, host str
 			if err := r.Preflight(ctx); err != nil {
 				return err
 			}
-			s.Findings = observe.Run(ctx, s, observe.Options{Looked: true, Undecided: true}).Findings
+			s.Findings = inspect.Run(ctx, s, inspect.Options{Looked: true, Undecided: true}).Findings
 			s.Findings = slices.DeleteFunc(s.Findings, func(f diagnosis.Finding) bool { // a copy is no member, and needs this command
 				m := s.Seen.Of(f.Where).Facts.Value.Mismatch
 				return m != nil && m.Copy

@@ -8,18 +8,18 @@ import (
 	"slices"
 	"strings"
 
-	"muster/provision/engine"
+	"muster/provision/base/plural"
+	"muster/provision/base/scratch"
 	"muster/provision/hint"
-	"muster/provision/install"
+	"muster/provision/internal/cluster/datasource"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/plural"
-	"muster/provision/internal/seal"
-	"muster/provision/internal/sources"
-	"muster/provision/internal/space"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/host/actual"
+	"muster/provision/internal/operation/removal"
+	"muster/provision/internal/step/install"
+	"muster/provision/internal/step/membership"
+	"muster/provision/internal/step/service"
 	"muster/provision/internal/workstation"
-	"muster/provision/observed"
-	"muster/provision/removal"
-	"muster/provision/service"
 	"muster/provision/snapshot"
 )
 
@@ -27,7 +27,7 @@ import (
 // each may be the last one of its cluster.
 type lastSave struct {
 	*removal.Removal
-	tools sources.Reader
+	tools datasource.Reader
 	// stopped and sealed are what it has done to the members.
 	stopped stoppedMembers
 	sealed  bool
@@ -78,7 +78,7 @@ func (l *lastSave) save(ctx context.Context) error {
 	serving := l.Only(func(h *engine.Host) bool { return l.Roster.Views[h.Name].Leader != 0 })
 	for _, h := range serving {
 		size := l.Roster.Views[h.Name].DBSize
-		if err := space.Check(place.Dir, size); err != nil { // the members need not stop for that
+		if err := scratch.CheckSpace(place.Dir, size); err != nil { // the members need not stop for that
 			return err
 		}
 		if !l.canReadLater(ctx, h, size) {
@@ -102,7 +102,7 @@ func (l *lastSave) save(ctx context.Context) error {
 }
 
 func (l *lastSave) canReadLater(ctx context.Context, h *engine.Host, size int64) bool {
-	if h.Facts.Data != observed.DataFilled || !sources.CanSaveLater(ctx, l.State, h, size, 0) {
+	if h.Facts.Data != actual.DataFilled || !datasource.CanSaveLater(ctx, l.State, h, size, 0) {
 		return false
 	}
 	_, err := l.tools.Program(ctx, l.State, h)
@@ -117,7 +117,7 @@ func (l *lastSave) saveFromMember(ctx context.Context, place snapshot.Place, ser
 	}
 	defer c.Close()
 	l.sealed = true // also if the answer is lost
-	if err := seal.Raise(ctx, c, serving...); err != nil {
+	if err := membership.BlockWrites(ctx, c, serving...); err != nil {
 		return fmt.Errorf("block writes: %w", err)
 	}
 	l.Changed("save", "blocked writes on all members")

@@ -10,17 +10,17 @@ import (
 	"strings"
 	"time"
 
-	"muster/provision/apiserver"
-	"muster/provision/converge"
-	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/install"
-	"muster/provision/internal/evidence"
-	"muster/provision/internal/kube"
-	"muster/provision/internal/observe"
-	"muster/provision/internal/standby"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/inspect"
+	"muster/provision/internal/collector"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/operation/restore"
+	"muster/provision/internal/step/apiserver"
+	"muster/provision/internal/step/install"
+	"muster/provision/internal/step/kube"
+	"muster/provision/internal/step/switchover"
 	"muster/provision/inventory"
-	"muster/provision/restore"
 	"muster/provision/snapshot"
 )
 
@@ -114,7 +114,7 @@ func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *C
 		engine.Together("build", s.Build),
 	)...)
 	steps = append(steps,
-		engine.EachHost("unit", standby.TryUnit),
+		engine.EachHost("unit", switchover.TryUnit),
 		engine.Together("identify", s.Identify),
 		engine.Together("save", s.SavePresent),
 		engine.Together("remember", s.Remember),
@@ -149,7 +149,7 @@ func dropCachesStep(s *restore.Restore, kubernetes *kube.Service, restarts *Cont
 	return engine.Together(kube.Step, func(ctx context.Context) error {
 		plane := s.ControlPlane()
 		for _, url := range s.Moves().Gone {
-			plane.Members.Leaving = append(plane.Members.Leaving, evidence.HostAt("", url))
+			plane.Members.Leaving = append(plane.Members.Leaving, collector.HostAt("", url))
 		}
 		outcome := plane.DropCaches(ctx)
 		if !outcome.Failed {
@@ -262,7 +262,7 @@ func runRestore(ctx context.Context, begun time.Time, o Options, how RestoreOpti
 		}
 		return nil, failure
 	}
-	observe.RememberVerified(ctx, s.State)
+	inspect.RememberVerified(ctx, s.State)
 	encryptWorkingCopy(ctx, s.State, how.File)
 	report := &RestoreReport{
 		Snapshot: s.Saved, Revision: s.Contents.Revision, Changes: s.Changes(), Elapsed: time.Since(begun), Status: verified(ctx, s.State),

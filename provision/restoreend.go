@@ -7,21 +7,20 @@ import (
 	"slices"
 	"time"
 
-	"muster/provision/converge"
-	"muster/provision/desired"
-	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/abort"
-	"muster/provision/internal/kube"
-	"muster/provision/internal/observe"
-	"muster/provision/internal/phase"
-	"muster/provision/internal/seal"
-	"muster/provision/internal/standby"
-	"muster/provision/internal/subject"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/inspect"
+	"muster/provision/internal/collector"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/host/actual"
+	"muster/provision/internal/host/desired"
+	"muster/provision/internal/host/phase"
+	"muster/provision/internal/operation/restore"
+	"muster/provision/internal/step/kube"
+	"muster/provision/internal/step/membership"
+	"muster/provision/internal/step/switchover"
 	"muster/provision/inventory"
-	"muster/provision/observed"
 	"muster/provision/plan"
-	"muster/provision/restore"
 )
 
 // endRestore takes the steps of an interrupted restore that the plan of an apply lists. The members are verified.
@@ -31,7 +30,7 @@ func endRestore(ctx context.Context, s *converge.State) error {
 	}
 	if outdated := planned(plan.ForgetRestore); len(outdated) > 0 {
 		err := s.Do(ctx, engine.Together("tidy", func(ctx context.Context) error {
-			return s.On(outdated, func(h *engine.Host) error { return standby.Forget(ctx, h) })
+			return s.On(outdated, func(h *engine.Host) error { return switchover.Forget(ctx, h) })
 		}))
 		if err != nil {
 			return err
@@ -66,11 +65,11 @@ func endRestore(ctx context.Context, s *converge.State) error {
 
 // dropPreparations deletes the working files of a restore that has ended before its switch. The hosts must be locked.
 func dropPreparations(ctx context.Context, s *converge.State) {
-	if len(s.Absent) > 0 || subject.Of(s.Run).Phase().Phase != phase.Preparing {
+	if len(s.Absent) > 0 || collector.TargetOf(s.Run).Phase().Phase != phase.Preparing {
 		return
 	}
 	for _, h := range s.Hosts {
-		if _, err := h.Remote.Run(ctx, standby.RemoveWorking(h)); err != nil {
+		if _, err := h.Remote.Run(ctx, switchover.RemoveWorking(h)); err != nil {
 			h.Warn(fmt.Sprintf("the working files of an interrupted restore cannot be deleted: %v", err))
 		} else if h.Facts.WorkingBytes > 0 {
 			h.Note("deleted the working files of an interrupted restore")
@@ -101,14 +100,14 @@ func AbortRestore(ctx context.Context, cluster *inventory.Cluster, o Options) (*
 	}
 	defer finish(s, o)
 	useClient(s)
-	a := &abort.Abort{State: s}
+	a := &restore.Abort{State: s}
 	report := &AbortReport{}
 	err = s.Do(ctx,
 		engine.EachHostOr("connect", engine.Connect, func(_ context.Context, failed engine.Errors) error { return leaveOutSome(s, failed) }),
 		engine.Together("lock", s.Lock),
 		engine.EachHost("facts", converge.GatherFacts),
 		engine.Together("preflight", func(ctx context.Context) error {
-			if err := observe.CheckHosts(s, observe.Run(ctx, s, observe.Options{Looked: true, Undecided: true})); err != nil {
+			if err := inspect.CheckHosts(s, inspect.Run(ctx, s, inspect.Options{Looked: true, Undecided: true})); err != nil {
 				return err
 			}
 			return a.Find(ctx)
@@ -146,17 +145,17 @@ func leaveOutSome(s *converge.State, failed engine.Errors) error {
 }
 
 // awaitOld verifies the old cluster if it is whole. It may have been broken before the restore, which status explains.
-func awaitOld(ctx context.Context, a *abort.Abort, report *AbortReport) error {
+func awaitOld(ctx context.Context, a *restore.Abort, report *AbortReport) error {
 	s := a.State
 	hasNoMember := func(h *engine.Host) bool {
-		return h.Facts.Data != observed.DataFilled || h.Serving.PeerURL != h.Want.Member.PeerURL
+		return h.Facts.Data != actual.DataFilled || h.Serving.PeerURL != h.Want.Member.PeerURL
 	}
 	// A recovery has stopped the members before it looked, and releases up to 0.8.0 do not record that.
 	hadNoQuorum := !a.Begun.Served && !a.Begun.Recovers && a.Begun.Members != ""
 	if hadNoQuorum || len(s.Absent) > 0 || slices.ContainsFunc(s.Hosts, hasNoMember) {
 		return nil
 	}
-	mayBeSealed := a.Begun.Recovers || a.Begun == observed.Restoring{} // without a record it may have been a recovery
+	mayBeSealed := a.Begun.Recovers || a.Begun == actual.Restoring{} // without a record it may have been a recovery
 	s.Members.Ready.Blocked = mayBeSealed
 	err := s.Members.AwaitReady(ctx)
 	if err == nil && mayBeSealed {
@@ -183,5 +182,5 @@ func liftSeal(ctx context.Context, s *converge.State) error {
 	}
 	defer c.Close()
 	s.Members.Ready.Blocked = false
-	return seal.Lift(ctx, c, s.Hosts...)
+	return membership.AllowWrites(ctx, c, s.Hosts...)
 }

@@ -7,11 +7,10 @@ import (
 	"fmt"
 	"slices"
 
-	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/internal/evidence"
-	"muster/provision/internal/sources"
-	"muster/provision/internal/subject"
+	"muster/provision/internal/cluster/datasource"
+	"muster/provision/internal/collector"
+	"muster/provision/internal/engine"
 	"muster/provision/inventory"
 )
 
@@ -31,7 +30,7 @@ func ScheduledSnapshots(ctx context.Context, cluster *inventory.Cluster, o Optio
 	defer finish(s, o)
 	failed := reach(ctx, s.Run)
 	for i, h := range s.Hosts {
-		found := evidence.ReadScheduled(ctx, cluster, subject.Host(h))
+		found := collector.ReadScheduled(ctx, cluster, collector.TargetHost(h))
 		failed[i] = cmp.Or(failed[i], found.Err())
 		for _, m := range found.Value {
 			all = append(all, AutomaticSnapshot{Path: m.Place, Time: m.Time, Size: m.Size, Revision: m.Revision, Keys: m.Keys})
@@ -57,5 +56,5 @@ func FetchSnapshot(ctx context.Context, cluster *inventory.Cluster, o Options, h
 	if err := engine.Connect(ctx, s.Hosts[at]); err != nil {
 		return "", err
 	}
-	return sources.FetchScheduled(ctx, s.Hosts[at], file, s.Members.BackupDir("scheduled"))
+	return datasource.FetchScheduled(ctx, s.Hosts[at], file, s.Members.BackupDir("scheduled"))
 }

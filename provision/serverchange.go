@@ -4,16 +4,16 @@ import (
 	"context"
 	"time"
 
-	"muster/provision/converge"
-	"muster/provision/engine"
-	"muster/provision/internal/phase"
-	"muster/provision/internal/subject"
-	"muster/provision/recovery"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/collector"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/host/phase"
+	"muster/provision/internal/operation/recovery"
 )
 
 // changeIsInterrupted reports whether an earlier apply has ended in the switch to another server, and all hosts are there to resume it.
 func changeIsInterrupted(s *converge.State) bool {
-	state := subject.Of(s.Run).Phase()
+	state := collector.TargetOf(s.Run).Phase()
 	begun := state.Operation == phase.Restore && state.Record.ChangesServer && !state.Record.Aborting
 	return begun && state.Blocks() && len(s.Absent)+len(s.Replaces) == 0
 }

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"muster/provision/converge"
-	"muster/provision/engine"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/engine"
 	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
 	"muster/provision/snapshot"

@@ -7,13 +7,13 @@ import (
 	"slices"
 	"time"
 
-	"muster/provision/converge"
-	"muster/provision/engine"
+	"muster/provision/etcdclient"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/inspect"
+	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/evidence"
-	"muster/provision/internal/observe"
+	"muster/provision/internal/engine"
 	"muster/provision/inventory"
-	"muster/provision/member"
 )
 
 // Status is the state of a cluster as its members see it. Its JSON form is
@@ -155,9 +155,9 @@ func GetStatus(ctx context.Context, cluster *inventory.Cluster, o Options) (*Sta
 }
 
 // examine is GetStatus for a run that has tried to connect to its hosts, and has left out none.
-func examine(ctx context.Context, s *converge.State, o Options, unreachable []error) (*Status, *evidence.Result, error) {
-	pictures := observe.StartPictures(ctx, s)
-	found := observe.Run(ctx, s, observe.Options{
+func examine(ctx context.Context, s *converge.State, o Options, unreachable []error) (*Status, *collector.Result, error) {
+	pictures := inspect.StartPictures(ctx, s)
+	found := inspect.Run(ctx, s, inspect.Options{
 		Unreachable: unreachable, Compare: true, APIServers: true, Fitness: true,
 		NoHashes: o.Quick, EtcdPrefix: o.EtcdPrefix, NewKubernetes: o.NewKubernetes,
 	})
@@ -166,7 +166,7 @@ func examine(ctx context.Context, s *converge.State, o Options, unreachable []er
 	if _, _, err := s.PKI.OpenClient(); err != nil && isNew {
 		return nil, nil, err
 	}
-	observe.Remember(s, found)
+	inspect.Remember(s, found)
 	status := statusOf(s, found)
 	for _, c := range pictures.Explain(ctx, found.Findings) {
 		status.Changes = append(status.Changes, MachineChange{Machine: c.Machine, Since: c.Since, Kind: c.Kind, What: c.Text, Time: c.Time})
@@ -176,9 +176,9 @@ func examine(ctx context.Context, s *converge.State, o Options, unreachable []er
 
 func wasInstalled(h *engine.Host) bool { return h.Facts.Record.CA != "" }
 
-func statusOf(s *converge.State, found *evidence.Result) *Status {
+func statusOf(s *converge.State, found *collector.Result) *Status {
 	status := blank(s)
-	views := make([]member.View, len(s.Hosts))
+	views := make([]etcdclient.View, len(s.Hosts))
 	for i, h := range found.Hosts {
 		m, read := &status.Members[i], found.Evidence.Hosts[i]
 		views[i] = read.Member.Value.View
@@ -207,9 +207,9 @@ func statusOf(s *converge.State, found *evidence.Result) *Status {
 
 // verified is the status of a cluster that has just been verified. Later changes of its machines count from now.
 func verified(ctx context.Context, r *converge.State) Status {
-	observe.KeepPictures(ctx, r)
+	inspect.KeepPictures(ctx, r)
 	s := blank(r)
-	views := make([]member.View, len(s.Members))
+	views := make([]etcdclient.View, len(s.Members))
 	for i, h := range slices.Concat(r.Hosts, r.Absent) {
 		if r.Roster.Views[h.Name].MemberID == 0 {
 			s.Members[i].Problem = "this operation has left out the host"
@@ -217,7 +217,7 @@ func verified(ctx context.Context, r *converge.State) Status {
 		}
 		views[i] = r.Roster.Views[h.Name]
 		s.Members[i].fill(views[i])
-		s.Members[i].CertificateExpires = evidence.Expiry(r.Bundle.Hosts[h.Name].Server.Cert)
+		s.Members[i].CertificateExpires = collector.Expiry(r.Bundle.Hosts[h.Name].Server.Cert)
 	}
 	s.readReleases(ctx, r)
 	s.summarize(views, "")
@@ -235,7 +235,7 @@ func blank(r *converge.State) Status {
 
 // fill takes over what a member says about itself. The zero view is a member
 // that has said nothing.
-func (m *MemberStatus) fill(v member.View) {
+func (m *MemberStatus) fill(v etcdclient.View) {
 	if v.MemberID == 0 {
 		return
 	}
@@ -250,7 +250,7 @@ func (m *MemberStatus) fill(v member.View) {
 
 // summarize sets the fields of the cluster from those of its members. The leader is that of the
 // latest term: a member with a hanging disk may not have noticed the election.
-func (s *Status) summarize(views []member.View, disagreement string) {
+func (s *Status) summarize(views []etcdclient.View, disagreement string) {
 	var term uint64
 	for _, v := range views {
 		if v.MemberID != 0 {

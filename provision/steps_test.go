@@ -10,13 +10,13 @@ import (
 	"strings"
 	"testing"
 
-	"muster/provision/adoption"
-	"muster/provision/engine"
-	"muster/provision/internal/kube"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/operation/adoption"
+	"muster/provision/internal/operation/removal"
+	"muster/provision/internal/operation/restore"
+	"muster/provision/internal/step/kube"
 	"muster/provision/inventory"
 	"muster/provision/plan"
-	"muster/provision/removal"
-	"muster/provision/restore"
 )
 
 func TestEveryStepIsDeclared(t *testing.T) {

@@ -11,15 +11,15 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"muster/pki"
-	"muster/provision/adoption"
-	"muster/provision/engine"
-	"muster/provision/found"
+	"muster/provision/etcdclient"
 	"muster/provision/hint"
-	"muster/provision/internal/keyusage"
-	"muster/provision/internal/memberconn"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/etcd/connpool"
+	"muster/provision/internal/etcd/keyusage"
+	"muster/provision/internal/operation/adoption"
+	"muster/provision/internal/step/oldetcd"
 	"muster/provision/inventory"
-	"muster/provision/member"
-	"muster/provision/serverflag"
+	"muster/provision/inventory/serverflag"
 )
 
 type (
@@ -62,14 +62,14 @@ func TopOfEndpoints(ctx context.Context, endpoints []UsageEndpoint, how TopOptio
 func Top(ctx context.Context, cluster *inventory.Cluster, o Options, how TopOptions) error {
 	ca, client, unmanaged := Certificates(cluster, o).OpenClient()
 	if errors.Is(unmanaged, fs.ErrNotExist) {
-		if err := TopOfEtcd(ctx, cluster, o, how); !errors.Is(err, found.ErrNothing) {
+		if err := TopOfEtcd(ctx, cluster, o, how); !errors.Is(err, oldetcd.ErrNothing) {
 			return err
 		}
 	}
 	if unmanaged != nil {
 		return unmanaged
 	}
-	config, err := member.TLS(ca, client)
+	config, err := etcdclient.TLS(ca, client)
 	if err != nil {
 		return err
 	}
@@ -133,7 +133,7 @@ func topOfHosts(ctx context.Context, cluster *inventory.Cluster, o Options, how 
 				failed = errors.Join(failed, fmt.Errorf("%s: %w", h.Name, err))
 				continue
 			}
-			m.Name, m.Dial = h.Name, memberconn.Through(h.Remote).DialContext
+			m.Name, m.Dial = h.Name, connpool.Through(h.Remote).DialContext
 			known[h.Name], members = m, append(members, m)
 		}
 		if len(members) > 0 {

@@ -5,34 +5,35 @@ import (
 	"errors"
 	"slices"
 
-	"muster/provision/converge"
-	"muster/provision/desired"
-	"muster/provision/engine"
 	"muster/provision/hint"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/inspect"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/observe"
-	"muster/provision/observed"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/host/actual"
+	"muster/provision/internal/host/desired"
+	"muster/provision/internal/host/planning"
 	"muster/provision/plan"
 )
 
 // unformed returns the hosts with the data of a first apply whose members have never had a leader, if the inventory
 // has other members since. Only a leader can change the members, so that cluster could never form.
 func unformed(ctx context.Context, s *converge.State) []*engine.Host {
-	begun := s.Only(func(h *engine.Host) bool { return h.Facts.Data == observed.DataFilled })
+	begun := s.Only(func(h *engine.Host) bool { return h.Facts.Data == actual.DataFilled })
 	differs := slices.ContainsFunc(begun, func(h *engine.Host) bool {
-		installed, known := plan.BootstrapOf(h.Facts.Files[h.Unit().Path].Text)
+		installed, known := planning.BootstrapOf(h.Facts.Files[h.Unit().Path].Text)
 		return known && installed.State == "new" && installed != desired.Founding(s.Cluster)
 	})
 	used := slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool {
 		record := h.Facts.Record
 		ours := record.Cluster == s.Cluster.Name && record.Member == h.Name
-		return record.ClusterID != "" || h.Facts.Restoring != (observed.Restoring{}) || h.Facts.Adoption.Begun() || slices.Contains(begun, h) && !ours
+		return record.ClusterID != "" || h.Facts.Restoring != (actual.Restoring{}) || h.Facts.Adoption.Begun() || slices.Contains(begun, h) && !ours
 	})
 	if !differs || used || len(s.Absent)+len(s.Replaces) > 0 {
 		return nil
 	}
 	op := diagnosis.Operation{Action: diagnosis.Clear, Names: engine.Names(begun)}
-	if err := diagnosis.Allow(op, observe.Founders(ctx, s, op.Names)); err != nil {
+	if err := diagnosis.Allow(op, inspect.Founders(ctx, s, op.Names)); err != nil {
 		s.Log.Debug("the cluster is not known to be unformed", "error", err)
 		return nil
 	}

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
-	"muster/provision/engine"
-	"muster/provision/internal/memberconn"
-	"muster/provision/internal/observe"
+	"muster/provision/internal/cluster/inspect"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/etcd/connpool"
 	"muster/provision/inventory"
 	"muster/provision/remote"
 )
@@ -37,7 +37,7 @@ func WatchStatus(ctx context.Context, cluster *inventory.Cluster, o Options, int
 		for i, h := range r.Hosts {
 			redials[i].keep(ctx, h, &unreachable[i])
 		}
-		status := statusOf(r, observe.Run(ctx, r, observe.Options{Unreachable: unreachable, Undecided: true, Fitness: true}))
+		status := statusOf(r, inspect.Run(ctx, r, inspect.Options{Unreachable: unreachable, Undecided: true, Fitness: true}))
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -90,7 +90,7 @@ func (d *redial) keep(ctx context.Context, h *engine.Host, unreachable *error) {
 			_ = h.Remote.Close() // it is gone already
 			h.Remote, *unreachable = nil, errReconnecting
 		default: // only a new connection to the member shows a certificate that has changed or expired
-			memberconn.Through(h.Remote).Reset()
+			connpool.Through(h.Remote).Reset()
 			return
 		}
 	}

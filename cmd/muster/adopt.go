@@ -17,15 +17,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/inventories"
-	"muster/cmd/muster/internal/output"
-	"muster/cmd/muster/internal/question"
+	"muster/cmd/muster/internal/ui/output"
+	"muster/cmd/muster/internal/ui/question"
 	"muster/cmd/muster/internal/usage"
+	"muster/pki/pemfile"
 	"muster/provision"
-	"muster/provision/adoption"
-	"muster/provision/found"
 	"muster/provision/inventory"
-	"muster/provision/pemfile"
-	"muster/provision/shellword"
+	"muster/templates/shellword"
 )
 
 // adoptFlags are the flags of adopt.
@@ -71,7 +69,7 @@ func (f adoptFlags) options() (how provision.AdoptOptions, err error) {
 }
 
 // secondStep returns the command that takes over what the first step has found.
-func (f adoptFlags) secondStep(file string, t *adoption.Takeover) string {
+func (f adoptFlags) secondStep(file string, t *provision.Takeover) string {
 	words := []string{"muster", adoptName, "-f", file}
 	for _, flag := range [][]string{{"--ca-key", f.caKey}, {"--root-password-file", f.rootPassword}, {"--binary-dir", f.binaryDir}} {
 		if flag[1] != "" {
@@ -236,13 +234,13 @@ func (a *app) inspectEtcd(ctx context.Context, flags adoptFlags, args []string) 
 
 // foundEvent is the JSON output of adopt with hosts.
 type foundEvent struct {
-	Time  time.Time         `json:"time"`
-	Kind  string            `json:"kind"`
-	Found adoption.Takeover `json:"found"`
-	Left  map[string]string `json:"left,omitempty"`
+	Time  time.Time          `json:"time"`
+	Kind  string             `json:"kind"`
+	Found provision.Takeover `json:"found"`
+	Left  map[string]string  `json:"left,omitempty"`
 }
 
-func oldMembersText(t adoption.Takeover) string {
+func oldMembersText(t provision.Takeover) string {
 	var b strings.Builder
 	if t.Returns {
 		for _, h := range t.Hosts {
@@ -264,14 +262,14 @@ func oldMembersText(t adoption.Takeover) string {
 	return b.String()
 }
 
-func originText(h adoption.TakeoverHost) string {
-	if h.Installer == string(found.Other) {
+func originText(h provision.TakeoverHost) string {
+	if h.Installer == string(provision.InstallerOther) {
 		return "started by " + h.Source
 	}
 	return fmt.Sprintf("installed by %s (%s)", h.Installer, h.Source)
 }
 
-func takeoverWarnings(t adoption.Takeover) string {
+func takeoverWarnings(t provision.Takeover) string {
 	var b strings.Builder
 	for _, warning := range t.Warnings {
 		fmt.Fprintf(&b, "warning: %s\n", warning)
@@ -300,7 +298,7 @@ func (a *app) adopt(ctx context.Context, flags adoptFlags) error {
 		return a.rehearse(ctx, flags, how, cluster)
 	}
 	d := a.newDialog(hostNames(cluster))
-	how.Confirm = func(ctx context.Context, t adoption.Takeover) (bool, error) {
+	how.Confirm = func(ctx context.Context, t provision.Takeover) (bool, error) {
 		_ = a.print.Notice(nil, output.Textf("%s", takeoverWarnings(t)))
 		form := question.Adopt(cluster, t, flags.dropV2)
 		form.Details = oldMembersText(t) + leftText(t.Dropped)

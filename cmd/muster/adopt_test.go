@@ -10,9 +10,9 @@ import (
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/knownhosts"
 
-	"muster/provision/found"
+	"muster/provision"
 	"muster/provision/simulated"
-	"muster/provision/simulated/oldetcd"
+	"muster/provision/test/support/installers"
 )
 
 // adopts runs the two commands of the documentation: inspect the hosts, then take
@@ -24,7 +24,7 @@ func (w *workstation) adopts(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = c.Close() })
 	h := c.Hosts[0]
-	old := oldetcd.Cluster{Installer: found.Kubespray, Hosts: c.Hosts, Program: mustPrepare(t, etcdProgram), PKI: filepath.Join(t.TempDir(), "pki"), Flags: map[string]string{"heartbeat-interval": "150", "proxy": "off"}}
+	old := installers.Cluster{Installer: provision.InstallerKubespray, Hosts: c.Hosts, Program: mustPrepare(t, etcdProgram), PKI: filepath.Join(t.TempDir(), "pki"), Flags: map[string]string{"heartbeat-interval": "150", "proxy": "off"}}
 	bundle, err := old.Install(t.Context())
 	if err != nil {
 		t.Fatal(err)

@@ -9,7 +9,6 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"muster/provision"
-	"muster/provision/adoption"
 	"muster/provision/hint"
 	"muster/provision/inventory"
 )
@@ -21,7 +20,7 @@ func (a *app) rehearse(ctx context.Context, flags adoptFlags, how provision.Adop
 	}
 	result := struct {
 		Kind string `json:"kind"`
-		*adoption.Rehearsal
+		*provision.Rehearsal
 	}{"rehearsal", r}
 	if err := a.print.Line(result, func(w io.Writer) { printRehearsal(w, r) }); err != nil || r.Hash != "" {
 		return err
@@ -29,7 +28,7 @@ func (a *app) rehearse(ctx context.Context, flags adoptFlags, how provision.Adop
 	return hint.Add(errors.New("the hashes were not compared, because etcd has compacted its revisions meanwhile"), "run the rehearsal again")
 }
 
-func printRehearsal(w io.Writer, r *adoption.Rehearsal) {
+func printRehearsal(w io.Writer, r *provision.Rehearsal) {
 	size := func(bytes int64) string { return humanize.IBytes(uint64(max(bytes, 0))) }
 	hash := r.Hash + ", equal in etcd and musterd"
 	if r.Hash == "" {

@@ -6,9 +6,8 @@ import (
 	"slices"
 
 	"muster/cmd/muster/internal/inventories"
-	"muster/cmd/muster/internal/paste"
+	"muster/cmd/muster/internal/ui/paste"
 	"muster/provision"
-	"muster/provision/engine"
 	"muster/provision/inventory"
 )
 
@@ -44,12 +43,12 @@ func completeFindings(c paste.Completer, all []provision.Finding) {
 // adviceReporter completes the commands in notes and warnings.
 type adviceReporter struct {
 	advice paste.Completer
-	next   engine.Reporter
+	next   provision.Reporter
 }
 
 // Report implements engine.Reporter.
-func (r adviceReporter) Report(e engine.Event) {
-	if e.Kind == engine.Note || e.Kind == engine.Warning {
+func (r adviceReporter) Report(e provision.Event) {
+	if e.Kind == provision.EventNote || e.Kind == provision.EventWarning {
 		e.Text = r.advice.Complete(e.Text)
 	}
 	r.next.Report(e)

@@ -16,15 +16,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/inventories"
-	"muster/cmd/muster/internal/output"
-	"muster/cmd/muster/internal/paste"
-	"muster/cmd/muster/internal/screen"
+	"muster/cmd/muster/internal/ui/output"
+	"muster/cmd/muster/internal/ui/paste"
+	"muster/cmd/muster/internal/ui/screen"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
-	"muster/provision/adoption"
-	"muster/provision/engine"
 	"muster/provision/inventory"
-	"muster/provision/preflight"
 	"muster/provision/remote"
 )
 
@@ -230,7 +227,7 @@ func (a *app) report(err error) int {
 	fmt.Fprintf(a.err, "error: %s\n", hintsIn(a.advice, errorText(err, a.brief(a.err))))
 	wrongUsage := !a.started || usage.Is(err)
 	hint := a.advice.Complete(finalHint(err))
-	var undone *adoption.UndoneError
+	var undone *provision.UndoneError
 	unfinished := mayLeaveRestore(err)
 	switch {
 	case errors.Is(err, context.Canceled) && unfinished:
@@ -266,8 +263,8 @@ func mayLeaveRestore(err error) bool {
 	if !errors.As(err, &failure) || (failure.Operation != "restore" && failure.Operation != "recover") {
 		return false
 	}
-	var refusal *preflight.Error
-	isLocal := errors.Is(err, engine.ErrLocal) || errors.Is(err, engine.ErrLocked)
+	var refusal *provision.PreflightError
+	isLocal := errors.Is(err, provision.ErrLocal) || errors.Is(err, provision.ErrLocked)
 	refused := errors.As(err, &refusal) || isLocal || failure.Errors[0].Step == "connect"
 	return !refused || errors.Is(err, context.Canceled)
 }

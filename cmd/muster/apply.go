@@ -12,15 +12,14 @@ import (
 	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/internal/paste"
-	"muster/cmd/muster/internal/question"
+	"muster/cmd/muster/internal/ui/paste"
+	"muster/cmd/muster/internal/ui/question"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
-	"muster/provision/desired"
 	"muster/provision/inventory"
 	"muster/provision/plan"
 	"muster/provision/remote"
-	"muster/provision/shellword"
+	"muster/templates/shellword"
 )
 
 func newApplyCommand(a *app) *cobra.Command {
@@ -256,7 +255,7 @@ func fromHere(flags string) string {
 // onController returns the same for a controller, with the files installed there.
 func onController(cluster *inventory.Cluster) string {
 	const client = "healthcheck-client"
-	dir, program := desired.PKIDir(cluster), "etcdctl"
+	dir, program := provision.HostPKIDir(cluster), "etcdctl"
 	if cluster.Instance != "" { // it installs no link
 		program = "musterctl-" + cluster.Instance
 	}

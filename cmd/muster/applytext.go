@@ -8,7 +8,7 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/table"
 
-	"muster/cmd/muster/internal/paste"
+	"muster/cmd/muster/internal/ui/paste"
 	"muster/provision"
 	"muster/provision/inventory"
 )

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/cmd/muster/internal/paste"
+	"muster/cmd/muster/internal/ui/paste"
 	"muster/provision"
 	"muster/provision/inventory"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"muster/cmd/muster/internal/backups"
-	"muster/cmd/muster/internal/output"
+	"muster/cmd/muster/internal/ui/output"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/archive"

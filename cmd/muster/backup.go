@@ -18,8 +18,8 @@ import (
 	"muster/cmd/muster/internal/usage"
 	"muster/pki"
 	"muster/provision"
-	"muster/provision/shellword"
 	"muster/provision/snapshot"
+	"muster/templates/shellword"
 )
 
 func newBackupCommand(a *app) *cobra.Command {

@@ -14,8 +14,8 @@ import (
 
 	"muster/cmd/muster/internal/backups"
 	"muster/cmd/muster/internal/usage"
+	"muster/provision/base/keyname"
 	"muster/provision/inventory"
-	"muster/provision/keyname"
 	"muster/provision/snapshot"
 )
 

@@ -13,11 +13,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/backups"
-	"muster/cmd/muster/internal/partial"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision/archive"
+	"muster/provision/base/keyname"
 	"muster/provision/inventory"
-	"muster/provision/keyname"
+	"muster/provision/snapshot/partial"
 )
 
 func newBackupHistoryCommand(a *app) *cobra.Command {

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/backups"
-	"muster/cmd/muster/internal/output"
+	"muster/cmd/muster/internal/ui/output"
 	"muster/provision"
 	"muster/provision/archive"
 	"muster/provision/inventory"

@@ -13,9 +13,9 @@ import (
 	"muster/cmd/muster/internal/backups"
 	"muster/pki"
 	"muster/provision"
+	"muster/provision/etcdclient"
 	"muster/provision/hint"
 	"muster/provision/inventory"
-	"muster/provision/member"
 	"muster/provision/remote"
 	"muster/provision/simulated"
 	"muster/provision/snapshot"
@@ -42,9 +42,9 @@ func TestVerifyOnMacOS(t *testing.T) {
 	must(cluster, err)
 	ca, pair, err := pki.OpenClient(cluster.PKI.Dir)
 	must(ca, err)
-	config, err := member.TLS(ca, pair)
+	config, err := etcdclient.TLS(ca, pair)
 	must(config, err)
-	client, err := member.Connect(cluster.Hosts[0].ClientURL(), config, new(net.Dialer).DialContext)
+	client, err := etcdclient.Connect(cluster.Hosts[0].ClientURL(), config, new(net.Dialer).DialContext)
 	must(client, err)
 	defer client.Close()
 

@@ -14,11 +14,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/certificates"
-	"muster/cmd/muster/internal/output"
+	"muster/cmd/muster/internal/ui/output"
 	"muster/cmd/muster/internal/usage"
 	"muster/pki"
 	"muster/provision"
-	"muster/provision/desired"
 	"muster/provision/inventory"
 )
 
@@ -245,7 +244,7 @@ func (c certs) csr(ctx context.Context, all bool, within time.Duration) error {
 	if !cluster.PKI.External {
 		return usage.Error(errors.New("muster manages the CA of this cluster and needs no requests"), "run muster certs renew for new certificates; for your own CA, set external: true under pki: in the inventory")
 	}
-	paths, err := c.certificates(ctx, cluster).Requests(ctx, desired.Certificates(cluster), func(_ string, expires time.Time) bool {
+	paths, err := c.certificates(ctx, cluster).Requests(ctx, provision.CertificateSpec(cluster), func(_ string, expires time.Time) bool {
 		return all || time.Until(expires) < within
 	})
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 
 	"muster/cmd/muster/internal/certificates"
 	"muster/cmd/muster/internal/hostname"
-	"muster/cmd/muster/internal/output"
-	"muster/cmd/muster/internal/question"
+	"muster/cmd/muster/internal/ui/output"
+	"muster/cmd/muster/internal/ui/question"
 	"muster/cmd/muster/internal/usage"
 	"muster/pki"
 	"muster/provision"

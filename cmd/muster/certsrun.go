@@ -21,7 +21,6 @@ import (
 	"muster/pki"
 	"muster/pki/userkey"
 	"muster/provision"
-	"muster/provision/engine"
 	"muster/provision/inventory"
 )
 
@@ -158,7 +157,7 @@ func (c certs) renew(ctx context.Context, flags operationFlags, which provision.
 		which.All = true
 	}
 	r := c.newJobReporter(flags, names)
-	shown := reporterFunc(func(e engine.Event) {
+	shown := reporterFunc(func(e provision.Event) {
 		if !e.Detail || !c.brief(c.err) {
 			r.Report(e)
 		}

@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/inventories"
-	"muster/cmd/muster/internal/partial"
 	"muster/provision/inventory"
+	"muster/provision/snapshot/partial"
 )
 
 // addCompletions tells the shell which values the arguments and flags of a command and its subcommands take.

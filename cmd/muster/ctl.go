@@ -18,9 +18,8 @@ import (
 	"muster/cmd/muster/internal/usage"
 	"muster/pki"
 	"muster/provision"
-	"muster/provision/desired"
+	"muster/provision/etcdclient"
 	"muster/provision/inventory"
-	"muster/provision/member"
 )
 
 func newCtlCommand(a *app) *cobra.Command {
@@ -110,7 +109,7 @@ func (a *app) wayToMembers(ctx context.Context, cluster *inventory.Cluster, stor
 	if err != nil {
 		return nil, nil, err
 	}
-	if config, unusable := member.TLS(ca, pair); unusable == nil && !tunnel.Needed(ctx, urls, config) {
+	if config, unusable := etcdclient.TLS(ca, pair); unusable == nil && !tunnel.Needed(ctx, urls, config) {
 		return urls, tunnel.Direct(urls), nil
 	}
 	members, end, err := provision.DialMembers(ctx, cluster, a.options(ctx, operationFlags{}, nil))
@@ -119,7 +118,7 @@ func (a *app) wayToMembers(ctx context.Context, cluster *inventory.Cluster, stor
 		return urls, nil, nil
 	}
 	context.AfterFunc(ctx, end)
-	local.ByName = !pki.ServesLoopback(cluster.PKI.Dir, desired.Certificates(cluster))
+	local.ByName = !pki.ServesLoopback(cluster.PKI.Dir, provision.CertificateSpec(cluster))
 	return local.Open(ctx, members)
 }
 

@@ -18,11 +18,10 @@ import (
 	"muster/cmd/muster/internal/usage"
 	"muster/pki"
 	"muster/provision"
-	"muster/provision/engine"
+	"muster/provision/etcdclient"
 	"muster/provision/inventory"
-	"muster/provision/member"
-	"muster/provision/shellword"
 	"muster/provision/simulated"
+	"muster/templates/shellword"
 )
 
 func newDemoCommand(a *app) *cobra.Command {
@@ -130,12 +129,12 @@ func (d *demo) install(ctx context.Context, hosts *simulated.Cluster) (*inventor
 func stepLines(w io.Writer) reporter {
 	plain := &plainReporter{out: w}
 	var seen sync.Map
-	return reporterFunc(func(e engine.Event) {
+	return reporterFunc(func(e provision.Event) {
 		if isTrouble(e) {
 			plain.Report(e)
-		} else if e.Kind == engine.Changed || e.Kind == engine.Started && e.Display().Waits {
+		} else if e.Kind == provision.EventChanged || e.Kind == provision.EventStarted && e.Display().Waits {
 			if _, again := seen.LoadOrStore(e.Step, true); !again {
-				plain.Report(engine.Event{Kind: engine.Note, Text: e.Display().Activity})
+				plain.Report(provision.Event{Kind: provision.EventNote, Text: e.Display().Activity})
 			}
 		}
 	})
@@ -155,13 +154,13 @@ func (d *demo) writeAndRead(ctx context.Context, cluster *inventory.Cluster) err
 	if err != nil {
 		return err
 	}
-	config, err := member.TLS(ca, pair)
+	config, err := etcdclient.TLS(ca, pair)
 	if err != nil {
 		return err
 	}
 	first, last := cluster.Hosts[0], cluster.Hosts[len(cluster.Hosts)-1]
 	var dialer net.Dialer
-	writer, err := member.Connect(first.ClientURL(), config, dialer.DialContext)
+	writer, err := etcdclient.Connect(first.ClientURL(), config, dialer.DialContext)
 	if err != nil {
 		return err
 	}
@@ -181,7 +180,7 @@ func (d *demo) writeAndRead(ctx context.Context, cluster *inventory.Cluster) err
 	if err != nil {
 		return fmt.Errorf("put %s through %s: %w", demoKey, first.Name, err)
 	}
-	reader, err := member.Connect(last.ClientURL(), config, dialer.DialContext)
+	reader, err := etcdclient.Connect(last.ClientURL(), config, dialer.DialContext)
 	if err != nil {
 		return err
 	}

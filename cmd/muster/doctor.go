@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/provision"
-	"muster/provision/probe"
+	"muster/provision/onhost/probe"
 )
 
 // errFindings makes doctor exit with 1, after the problems were printed.

@@ -8,9 +8,7 @@ import (
 	"strings"
 
 	"muster/provision"
-	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/preflight"
 	"muster/provision/remote"
 )
 
@@ -20,14 +18,14 @@ type cause struct{ step, host, text, hint string }
 // errorText returns the text of an error, with each cause on its own line. Brief leaves out the addresses of hosts.
 func errorText(err error, brief bool) string {
 	var causes []cause
-	if refusal := new(preflight.Error); errors.As(err, &refusal) {
+	if refusal := new(provision.PreflightError); errors.As(err, &refusal) {
 		for _, p := range refusal.Problems {
 			causes = append(causes, cause{host: p.Host, text: p.Text, hint: p.Hint})
 		}
 		list, lines := listCauses(causes, finalHint(err))
 		return strings.Replace(err.Error(), refusal.Error(), count(lines, "problem")+" found before any change"+list, 1)
 	}
-	var failed engine.Errors
+	var failed provision.StepErrors
 	if !errors.As(err, &failed) || len(failed) < 2 {
 		return err.Error()
 	}
@@ -38,7 +36,7 @@ func errorText(err error, brief bool) string {
 	return strings.Replace(err.Error(), failed.Error(), count(len(failed), "host")+" failed"+list, 1)
 }
 
-func causeOf(e *engine.Error, brief bool) cause {
+func causeOf(e *provision.StepError, brief bool) cause {
 	c := cause{step: e.Attempted() + ": ", host: e.Host, text: strings.TrimPrefix(e.Err.Error(), e.Host+": ")}
 	if !isNewHost(e) {
 		c.hint = hint.Of(e)
@@ -72,16 +70,16 @@ func listCauses(causes []cause, final string) (list string, lines int) {
 // finalHint returns the hint that follows errorText, or "".
 func finalHint(err error) string {
 	var failure *provision.Failure
-	if errors.As(err, &failure) && slices.ContainsFunc(failure.Errors, func(cause *engine.Error) bool { return isNewHost(cause) }) {
+	if errors.As(err, &failure) && slices.ContainsFunc(failure.Errors, func(cause *provision.StepError) bool { return isNewHost(cause) }) {
 		return "run muster trust: it shows the keys of new hosts and adds them to the inventory"
 	}
-	if failure != nil && len(groups(failure.Errors, func(e *engine.Error) string { return hint.Of(e) })) > 1 {
+	if failure != nil && len(groups(failure.Errors, func(e *provision.StepError) string { return hint.Of(e) })) > 1 {
 		return "correct the causes and run the same command again"
 	}
-	if refusal := new(preflight.Error); errors.As(err, &refusal) {
-		fixes := groups(refusal.Problems, func(p preflight.Problem) string { return p.Hint })
+	if refusal := new(provision.PreflightError); errors.As(err, &refusal) {
+		fixes := groups(refusal.Problems, func(p provision.PreflightProblem) string { return p.Hint })
 		if len(fixes) > 1 && strings.HasSuffix(hint.Of(err), fixes[0][0].Hint) { // each stands below its problems
-			return new(preflight.Error).Hint()
+			return new(provision.PreflightError).Hint()
 		}
 	}
 	return hint.Of(err)
@@ -89,7 +87,7 @@ func finalHint(err error) string {
 
 // lostHalf reports whether an operation has failed because half of the hosts, or more, do not answer.
 func lostHalf(err error, hosts int) bool {
-	var failed engine.Errors
+	var failed provision.StepErrors
 	errors.As(err, &failed)
 	silent := 0
 	for _, cause := range failed {

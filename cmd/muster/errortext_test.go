@@ -7,9 +7,7 @@ import (
 	"testing"
 
 	"muster/provision"
-	"muster/provision/engine"
 	"muster/provision/hint"
-	"muster/provision/preflight"
 	"muster/provision/remote"
 )
 
@@ -20,7 +18,7 @@ func TestErrorText(t *testing.T) {
 	failed := func(causes ...error) error {
 		f := &provision.Failure{Operation: "apply"}
 		for _, err := range causes {
-			f.Errors = append(f.Errors, &engine.Error{Step: "connect", Err: err})
+			f.Errors = append(f.Errors, &provision.StepError{Step: "connect", Err: err})
 		}
 		return f
 	}
@@ -53,7 +51,7 @@ func TestErrorText(t *testing.T) {
 
 func TestDetailsText(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
-	f := &provision.Failure{Operation: "apply", Errors: []*engine.Error{{Step: "ready", Host: "a", Err: errors.New("it does not start")}}}
+	f := &provision.Failure{Operation: "apply", Errors: []*provision.StepError{{Step: "ready", Host: "a", Err: errors.New("it does not start")}}}
 	f.Diagnoses = []provision.Diagnosis{{Host: "a", Unit: "ActiveState=failed", Journal: []string{"Starting"}}}
 	if got := detailsText(f); got != f.Details() {
 		t.Errorf("short details are shown as\n%s", got)
@@ -71,21 +69,21 @@ func TestDetailsText(t *testing.T) {
 }
 
 func TestASharedCauseIsPrintedOnce(t *testing.T) {
-	on := func(host string, err error) *engine.Error {
-		return &engine.Error{Step: "connect", Host: host, Err: err}
+	on := func(host string, err error) *provision.StepError {
+		return &provision.StepError{Step: "connect", Host: host, Err: err}
 	}
 	silent := hint.Add(&remote.UnreachableError{Cause: "connection refused"}, "start sshd")
 	noBastion := &remote.UnreachableError{Address: "gate:22", Bastion: true, Cause: "no route to host"}
-	refusal := &preflight.Error{}
+	refusal := &provision.PreflightError{}
 	refusal.Add("a", "no systemd", "install it")
 	refusal.Add("a", "the disk is full", "delete files")
 	refusal.Add("b", "no systemd", "install it")
 	refusal.Add("b", "the disk is almost full", "delete files")
 	for want, err := range map[string]error{
 		"3 hosts failed\n  connect: a, c: connection refused\n    hint: start sshd\n  connect: b: it broke": &provision.Failure{
-			Errors: engine.Errors{on("a", silent), on("b", errors.New("b: it broke")), on("c", silent)},
+			Errors: provision.StepErrors{on("a", silent), on("b", errors.New("b: it broke")), on("c", silent)},
 		},
-		"2 hosts failed\n  connect: a, b: bastion gate:22: no route to host": engine.Errors{on("a", noBastion), on("b", noBastion)},
+		"2 hosts failed\n  connect: a, b: bastion gate:22: no route to host": provision.StepErrors{on("a", noBastion), on("b", noBastion)},
 		"3 problems found before any change\n  a, b: no systemd\n    hint: install it\n  a: the disk is full\n" +
 			"  b: the disk is almost full\n    hint: delete files": refusal,
 	} {
@@ -96,7 +94,7 @@ func TestASharedCauseIsPrintedOnce(t *testing.T) {
 	if got := finalHint(refusal); strings.Contains(got, "install it") {
 		t.Errorf("the final hint repeats one of several: %q", got)
 	}
-	refusal.Problems = []preflight.Problem{refusal.Problems[0], refusal.Problems[2]}
+	refusal.Problems = []provision.PreflightProblem{refusal.Problems[0], refusal.Problems[2]}
 	if got := errorText(refusal, false); strings.Contains(got, "install it") {
 		t.Errorf("the list repeats the final hint: %q", got)
 	}
@@ -106,17 +104,17 @@ func TestASharedCauseIsPrintedOnce(t *testing.T) {
 }
 
 func TestLostHalf(t *testing.T) {
-	silent := &engine.Error{Err: &remote.UnreachableError{}}
-	refused := &engine.Error{Err: &remote.UnreachableError{Refused: true}}
-	bastion := &engine.Error{Err: &remote.UnreachableError{Bastion: true}}
+	silent := &provision.StepError{Err: &remote.UnreachableError{}}
+	refused := &provision.StepError{Err: &remote.UnreachableError{Refused: true}}
+	bastion := &provision.StepError{Err: &remote.UnreachableError{Bastion: true}}
 	for name, c := range map[string]struct {
-		causes []*engine.Error
+		causes []*provision.StepError
 		want   bool
 	}{
-		"one of three":   {[]*engine.Error{silent}, false},
-		"two of three":   {[]*engine.Error{silent, silent}, true},
-		"refused logins": {[]*engine.Error{refused, refused, silent}, false},
-		"no bastion":     {[]*engine.Error{bastion, bastion, bastion}, false},
+		"one of three":   {[]*provision.StepError{silent}, false},
+		"two of three":   {[]*provision.StepError{silent, silent}, true},
+		"refused logins": {[]*provision.StepError{refused, refused, silent}, false},
+		"no bastion":     {[]*provision.StepError{bastion, bastion, bastion}, false},
 	} {
 		if got := lostHalf(&provision.Failure{Errors: c.causes}, 3); got != c.want {
 			t.Errorf("%s: %v", name, got)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"muster/cmd/muster/internal/usage"
-	"muster/provision/engine"
+	"muster/provision"
 )
 
 // events writes the events of a command as JSON lines for other programs,
@@ -25,8 +25,8 @@ type events struct {
 
 // The additional kinds of lines. Programs read them: do not rename.
 const (
-	eventBegin engine.Kind = "begin" // the command begins
-	eventEnd   engine.Kind = "end"   // it has ended
+	eventBegin provision.EventKind = "begin" // the command begins
+	eventEnd   provision.EventKind = "end"   // it has ended
 )
 
 // eventLine is the form of one line.
@@ -92,7 +92,7 @@ func (e *events) end(err error) {
 }
 
 // reporter returns a reporter that passes events to r and to --events.
-func (a *app) reporter(r reporter) engine.Reporter {
+func (a *app) reporter(r reporter) provision.Reporter {
 	if a.events == nil {
 		if r == nil {
 			return nil
@@ -104,11 +104,11 @@ func (a *app) reporter(r reporter) engine.Reporter {
 
 type eventsReporter struct {
 	events *events
-	next   engine.Reporter // may be nil
+	next   provision.Reporter // may be nil
 }
 
 // Report implements engine.Reporter.
-func (t eventsReporter) Report(e engine.Event) {
+func (t eventsReporter) Report(e provision.Event) {
 	t.events.write(eventLine{jsonEvent: jsonEventOf(e)})
 	if t.next != nil {
 		t.next.Report(e)

@@ -16,7 +16,7 @@ import (
 	"muster/provision"
 	"muster/provision/hint"
 	"muster/provision/inventory"
-	"muster/provision/shellword"
+	"muster/templates/shellword"
 )
 
 func checkRollingFlags(cmd *cobra.Command, exec execFlags) error {

@@ -12,10 +12,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"muster/cmd/muster/internal/output"
+	"muster/cmd/muster/internal/ui/output"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
-	"muster/provision/engine"
 	"muster/provision/inventory"
 	"muster/provision/plan"
 )
@@ -63,11 +62,11 @@ func (f *fleet) optionsFor(ctx context.Context, c *inventory.Cluster) provision.
 // inCluster adds the name of the cluster to events.
 type inCluster struct {
 	name string
-	next engine.Reporter
+	next provision.Reporter
 }
 
 // Report implements engine.Reporter.
-func (r inCluster) Report(e engine.Event) {
+func (r inCluster) Report(e provision.Event) {
 	e.Cluster = r.name
 	r.next.Report(e)
 }
@@ -75,12 +74,12 @@ func (r inCluster) Report(e engine.Event) {
 // changeCounter counts changes by their events, because an apply that fails has no report.
 type changeCounter struct {
 	count *atomic.Int64
-	next  engine.Reporter // may be nil
+	next  provision.Reporter // may be nil
 }
 
 // Report implements engine.Reporter.
-func (r changeCounter) Report(e engine.Event) {
-	if e.Kind == engine.Changed {
+func (r changeCounter) Report(e provision.Event) {
+	if e.Kind == provision.EventChanged {
 		r.count.Add(1)
 	}
 	if r.next != nil {

@@ -19,7 +19,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"muster/provision/engine"
+	"muster/provision"
 	"muster/provision/inventory"
 	"muster/provision/simulated"
 )
@@ -178,9 +178,9 @@ func (w *workstation) measure(t *testing.T, file string, results int, args ...st
 		}
 		at := [3]string{e.Cluster, e.Host, e.Step}
 		switch e.Kind {
-		case engine.Started:
+		case provision.EventStarted:
 			began[at] = e.Time
-		case engine.Done:
+		case provision.EventDone:
 			if m.steps[e.Step] == 0 {
 				m.order = append(m.order, e.Step)
 			}
@@ -228,7 +228,7 @@ func (k *keeper) Write(p []byte) (int, error) {
 				return 0, err
 			}
 		}
-		if e.Kind != engine.Changed {
+		if e.Kind != provision.EventChanged {
 			continue
 		}
 		if program, ok := strings.CutPrefix(e.Text, "installed /usr/local/bin/"); ok {

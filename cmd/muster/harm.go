@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"muster/cmd/muster/internal/inventories"
-	"muster/cmd/muster/internal/question"
+	"muster/cmd/muster/internal/ui/question"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/inventory"

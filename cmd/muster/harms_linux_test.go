@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/kvserver/test/support/wait"
-	"muster/provision/found"
-	"muster/provision/simulated/oldetcd"
+	"muster/provision"
+	"muster/provision/test/support/installers"
 )
 
 // harm is one that a command can do.
@@ -196,7 +196,7 @@ func split(s *scene) {
 }
 
 func oldEtcd(s *scene) {
-	old := oldetcd.Cluster{Installer: found.Etcdadm, Hosts: s.hosts, Program: mustPrepare(s.t, etcdProgram), PKI: s.t.TempDir() + "/pki"}
+	old := installers.Cluster{Installer: provision.InstallerEtcdadm, Hosts: s.hosts, Program: mustPrepare(s.t, etcdProgram), PKI: s.t.TempDir() + "/pki"}
 	_, err := old.Install(s.t.Context())
 	s.must(err)
 }

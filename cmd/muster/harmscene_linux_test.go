@@ -18,9 +18,8 @@ import (
 
 	"muster/kvserver/test/support/wait"
 	"muster/provision"
-	"muster/provision/desired"
+	"muster/provision/etcdclient"
 	"muster/provision/inventory"
-	"muster/provision/member"
 	"muster/provision/simulated"
 )
 
@@ -174,14 +173,14 @@ func (s *scene) apiServers(hosts ...int) {
 // expiredClient leaves a client that works only through the connection that it has.
 func (s *scene) expiredClient() {
 	c := s.cluster()
-	spec, store := desired.Certificates(c), provision.Certificates(c, provision.Options{})
+	spec, store := provision.CertificateSpec(c), provision.Certificates(c, provision.Options{})
 	spec.LeafLifetime = 5 * time.Second
 	wait.Eventually(s.t, "a connection before the end of its certificate", func() bool {
 		pair, _, err := store.Client(s.t.Context(), spec, "plugin")
 		s.must(err)
-		config, err := member.TLS(store.Trusted(), pair)
+		config, err := etcdclient.TLS(store.Trusted(), pair)
 		s.must(err)
-		client, err := member.Connect(c.Hosts[0].ClientURL(), config, new(net.Dialer).DialContext)
+		client, err := etcdclient.Connect(c.Hosts[0].ClientURL(), config, new(net.Dialer).DialContext)
 		s.must(err)
 		s.t.Cleanup(func() { client.Close() })
 		ctx, cancel := context.WithTimeout(s.t.Context(), spec.LeafLifetime)

@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/internal/output"
+	"muster/cmd/muster/internal/ui/output"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
-	"muster/provision/durable"
+	"muster/provision/base/durable"
 )
 
 func newImageCommand(a *app) *cobra.Command {

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"muster/provision/shellword"
+	"muster/templates/shellword"
 )
 
 // program returns the command line of one of muster's programs: its name if the shell

@@ -15,11 +15,11 @@ import (
 
 	"muster/kvserver/test/support/writer"
 	"muster/pki"
-	"muster/provision/found"
-	"muster/provision/member"
+	"muster/provision"
+	"muster/provision/etcdclient"
 	"muster/provision/simulated"
-	"muster/provision/simulated/oldetcd"
 	"muster/provision/snapshot"
+	"muster/provision/test/support/installers"
 )
 
 // simulatedCluster has the hosts of one test.
@@ -54,7 +54,7 @@ type load struct {
 
 func startLoad(t *testing.T, c *simulated.Cluster, ca []byte, pair pki.Pair) *load {
 	t.Helper()
-	config, err := member.TLS(ca, pair)
+	config, err := etcdclient.TLS(ca, pair)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -207,7 +207,7 @@ func (w *workstation) killedAdopting(t *testing.T) {
 		inPlace := (i+turn)%2 == 1
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			c := simulatedCluster(t)
-			old := oldetcd.Cluster{Installer: found.Etcdadm, Hosts: c.Hosts, Program: program, PKI: filepath.Join(t.TempDir(), "pki")}
+			old := installers.Cluster{Installer: provision.InstallerEtcdadm, Hosts: c.Hosts, Program: program, PKI: filepath.Join(t.TempDir(), "pki")}
 			bundle, err := old.Install(t.Context())
 			if err != nil {
 				t.Fatal(err)
@@ -266,7 +266,7 @@ func (w *workstation) killedStacked(t *testing.T) {
 func (w *workstation) killedAdoptingPods(t *testing.T) {
 	random := w.random(t)
 	c := simulatedClusterOf(t, simulated.ClusterOptions{Stacked: true})
-	old := oldetcd.Cluster{Installer: found.Kubeadm, Hosts: c.Hosts, Program: mustPrepare(t, etcdProgram), PKI: filepath.Join(t.TempDir(), "pki")}
+	old := installers.Cluster{Installer: provision.InstallerKubeadm, Hosts: c.Hosts, Program: mustPrepare(t, etcdProgram), PKI: filepath.Join(t.TempDir(), "pki")}
 	bundle, err := old.Install(t.Context())
 	if err != nil {
 		t.Fatal(err)

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/inventories"
-	"muster/cmd/muster/internal/procedure"
+	"muster/cmd/muster/internal/kubeadm"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision/inventory"
 )
@@ -70,7 +70,7 @@ func (a *app) kubeadmConfig(version string) error {
 	if err != nil {
 		return err
 	}
-	text, err := procedure.Config(cluster, version)
+	text, err := kubeadm.Config(cluster, version)
 	if err != nil {
 		return err
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/hostname"
-	"muster/cmd/muster/internal/procedure"
+	"muster/cmd/muster/internal/kubeadm"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/inventory"
@@ -21,7 +21,7 @@ func newProcedureCommands(a *app) []*cobra.Command {
 		newKubeadmInitCommand(a),
 		newKubeadmJoinCommand(a),
 		newKubeadmUpgradeCommand(a),
-		a.procedureCommand(keyless(procedure.ControlPlane.Reset), "reset HOST", "remove a control-plane node",
+		a.procedureCommand(keyless(kubeadm.ControlPlane.Reset), "reset HOST", "remove a control-plane node",
 			`In a stacked cluster the script also removes the member of HOST and deletes its data.
 Remove HOST from the inventory afterwards.`),
 	}
@@ -29,7 +29,7 @@ Remove HOST from the inventory afterwards.`),
 
 func newKubeadmInitCommand(a *app) *cobra.Command {
 	var restore bool
-	script := func(ctx context.Context, cluster *inventory.Cluster, plane procedure.ControlPlane, file string) (string, error) {
+	script := func(ctx context.Context, cluster *inventory.Cluster, plane kubeadm.ControlPlane, file string) (string, error) {
 		saved, err := provision.SavedKeys(cluster, a.certificates(ctx, cluster))
 		if err != nil && !errors.Is(err, provision.ErrNoSavedKeys) {
 			return "", err
@@ -49,7 +49,7 @@ on the node before kubeadm runs. The script itself contains no saved key.`)
 
 func newKubeadmJoinCommand(a *app) *cobra.Command {
 	var file string
-	script := func(plane procedure.ControlPlane, host string) (string, error) { return plane.Join(host, file) }
+	script := func(plane kubeadm.ControlPlane, host string) (string, error) { return plane.Join(host, file) }
 	cmd := a.procedureCommand(keyless(script), "join HOST", "add a control-plane node",
 		`Add HOST to the inventory first: to the controllers of a stacked cluster, and
 otherwise to kubernetes.apiservers. The first other node of that list creates the
@@ -64,7 +64,7 @@ and replaces its discovery and certificateKey.`)
 
 func newKubeadmUpgradeCommand(a *app) *cobra.Command {
 	var file string
-	script := func(plane procedure.ControlPlane, version string) (string, error) {
+	script := func(plane kubeadm.ControlPlane, version string) (string, error) {
 		return plane.Upgrade(version, file)
 	}
 	cmd := a.procedureCommand(keyless(script), "upgrade VERSION", "upgrade the control plane",
@@ -90,10 +90,10 @@ func scriptProgram(cmd *cobra.Command) []string {
 }
 
 // scriptWriter returns the script for the argument of a command.
-type scriptWriter func(context.Context, *inventory.Cluster, procedure.ControlPlane, string) (string, error)
+type scriptWriter func(context.Context, *inventory.Cluster, kubeadm.ControlPlane, string) (string, error)
 
-func keyless(script func(procedure.ControlPlane, string) (string, error)) scriptWriter {
-	return func(_ context.Context, _ *inventory.Cluster, plane procedure.ControlPlane, argument string) (string, error) {
+func keyless(script func(kubeadm.ControlPlane, string) (string, error)) scriptWriter {
+	return func(_ context.Context, _ *inventory.Cluster, plane kubeadm.ControlPlane, argument string) (string, error) {
 		return script(plane, argument)
 	}
 }
@@ -118,7 +118,7 @@ func (a *app) procedureCommand(script scriptWriter, use, purpose, details string
 			if file, _ := a.oneFile(); file == standardInput {
 				return usage.Error(errors.New("the script cannot read the inventory from the standard input"), "pass a file with --file")
 			}
-			plane, err := procedure.For(cluster, scriptProgram(cmd), yes)
+			plane, err := kubeadm.For(cluster, scriptProgram(cmd), yes)
 			if err != nil {
 				return err
 			}

@@ -13,7 +13,6 @@ import (
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/inventory"
-	"muster/provision/journal"
 )
 
 func newLogsCommand(a *app) *cobra.Command {
@@ -62,7 +61,7 @@ func (a *app) logs(ctx context.Context, logs provision.LogOptions, since string,
 		width = max(width, len(name))
 	}
 	entries := 0
-	err = provision.Logs(ctx, cluster, a.options(ctx, operationFlags{}, &plainReporter{out: a.err}), logs, func(e journal.Entry) error {
+	err = provision.Logs(ctx, cluster, a.options(ctx, operationFlags{}, &plainReporter{out: a.err}), logs, func(e provision.LogEntry) error {
 		entries++
 		return a.print.Line(e, func(w io.Writer) { printEntry(w, e, width) })
 	})
@@ -75,7 +74,7 @@ func (a *app) logs(ctx context.Context, logs provision.LogOptions, since string,
 	return err
 }
 
-func printEntry(w io.Writer, e journal.Entry, width int) {
+func printEntry(w io.Writer, e provision.LogEntry, width int) {
 	fmt.Fprintf(w, "%-*s  %s  %s\n", width, e.Host, e.Time.Format("2006-01-02 15:04:05.000"), readableLine(e.Message))
 }
 

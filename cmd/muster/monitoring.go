@@ -21,13 +21,13 @@ import (
 
 	"muster/cmd/muster/internal/certificates"
 	"muster/cmd/muster/internal/inventories"
-	"muster/cmd/muster/internal/promfiles"
+	"muster/cmd/muster/internal/monitoring"
 	"muster/cmd/muster/internal/usage"
 	"muster/pki"
-	"muster/provision/calendar"
-	"muster/provision/desired"
+	"muster/provision"
 	"muster/provision/hint"
 	"muster/provision/inventory"
+	"muster/provision/inventory/calendar"
 	"muster/templates"
 )
 
@@ -82,7 +82,7 @@ func (a *app) monitoring(ctx context.Context, dir, runbook string) error {
 	if err != nil {
 		return err
 	}
-	if err := promfiles.Check(dir); err != nil {
+	if err := monitoring.Check(dir); err != nil {
 		return err
 	}
 	for _, cluster := range clusters {
@@ -98,7 +98,7 @@ func (a *app) monitoring(ctx context.Context, dir, runbook string) error {
 		}
 		watched.Clusters = append(watched.Clusters, m)
 	}
-	result, err := promfiles.Write(dir, watched, runbook)
+	result, err := monitoring.Write(dir, watched, runbook)
 	if err != nil {
 		return err
 	}
@@ -113,7 +113,7 @@ func checkPrometheusPair(store *pki.Store, dir string) error {
 		text, err := os.ReadFile(file)
 		if errors.Is(err, fs.ErrNotExist) {
 			if _, err := os.Lstat(key); err == nil && file == cert {
-				return promfiles.Taken(key)
+				return monitoring.Taken(key)
 			}
 			continue
 		}
@@ -132,7 +132,7 @@ func checkPrometheusPair(store *pki.Store, dir string) error {
 	return nil
 }
 
-func (a *app) printMonitoring(dir string, clusters int, result promfiles.Result) {
+func (a *app) printMonitoring(dir string, clusters int, result monitoring.Result) {
 	except := ""
 	if len(result.Changed) > 0 {
 		except = ", except " + strings.Join(result.Changed, ", ")
@@ -147,7 +147,7 @@ func (a *app) printMonitoring(dir string, clusters int, result promfiles.Result)
 			"hint: if it is gone, remove the job muster-%[1]s from Prometheus; otherwise select all clusters in one run\n", name)
 	}
 	fmt.Fprintln(a.out, "next: copy the directory to /etc/prometheus/muster on the server, and reload Prometheus")
-	fmt.Fprintf(a.out, "once: add the entries of %s to its configuration, and import %s into Grafana\n", promfiles.Jobs, promfiles.Dashboard)
+	fmt.Fprintf(a.out, "once: add the entries of %s to its configuration, and import %s into Grafana\n", monitoring.Jobs, monitoring.Dashboard)
 }
 
 // monitoringArgs returns the arguments that write the same files from any directory. A warning about
@@ -182,7 +182,7 @@ func (a *app) exportToPrometheus(
 	if err != nil {
 		return m, err
 	}
-	in, err := store.Inspect(desired.Certificates(cluster))
+	in, err := store.Inspect(provision.CertificateSpec(cluster))
 	if err != nil {
 		return m, err
 	}
@@ -235,7 +235,7 @@ func (a *app) monitoringFiles(ctx context.Context, cluster *inventory.Cluster) (
 	if err := certificates.CheckExisting(cluster, store); err != nil {
 		return nil, nil, err
 	}
-	pair, _, err := store.Monitoring(ctx, desired.Certificates(cluster))
+	pair, _, err := store.Monitoring(ctx, provision.CertificateSpec(cluster))
 	if err != nil {
 		return nil, nil, err
 	}

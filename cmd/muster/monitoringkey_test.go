@@ -10,7 +10,7 @@ import (
 	"github.com/cloudflare/cfssl/helpers"
 
 	"muster/pki"
-	"muster/provision/desired"
+	"muster/provision"
 	"muster/provision/inventory"
 )
 
@@ -28,7 +28,7 @@ func TestMonitoringKeyIsRestrictedOrWarns(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, _, err := pki.Open(cluster.PKI.Dir, pki.Keys{}).Ensure(t.Context(), desired.Certificates(cluster)); err != nil {
+		if _, _, err := pki.Open(cluster.PKI.Dir, pki.Keys{}).Ensure(t.Context(), provision.CertificateSpec(cluster)); err != nil {
 			t.Fatal(err)
 		}
 		var warnings bytes.Buffer

@@ -16,15 +16,13 @@ import (
 	"github.com/xhit/go-str2duration/v2"
 	"golang.org/x/term"
 
-	"muster/cmd/muster/internal/paste"
+	"muster/cmd/muster/internal/ui/paste"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
-	"muster/provision/engine"
 	"muster/provision/hint"
 	"muster/provision/inventory"
-	"muster/provision/preflight"
 	"muster/provision/remote"
-	"muster/provision/shellword"
+	"muster/templates/shellword"
 )
 
 // operationFlags are the flags of the commands that work on hosts.
@@ -134,10 +132,10 @@ func (a *app) options(ctx context.Context, f operationFlags, r reporter) provisi
 		o.SSH.CacheDir = filepath.Join(dir, "muster")
 	}
 	if next := o.Reporter; next != nil {
-		o.Reporter = reporterFunc(func(e engine.Event) {
+		o.Reporter = reporterFunc(func(e provision.Event) {
 			a.question.RLock() // events are held back while a question is on the terminal
 			defer a.question.RUnlock()
-			if e.Kind == engine.Started {
+			if e.Kind == provision.EventStarted {
 				a.wait.For(e.Display().Activity)
 			}
 			adviceReporter{a.advice, next}.Report(e)
@@ -292,7 +290,7 @@ func newErrorLine(advice paste.Completer, cluster string, err error) errorLine {
 	if errors.As(err, &refusal) {
 		line.Code = refusal.RefusalCode()
 	}
-	if refused := new(preflight.Error); errors.As(err, &refused) {
+	if refused := new(provision.PreflightError); errors.As(err, &refused) {
 		for _, p := range refused.Problems {
 			line.Findings = append(line.Findings, provision.Finding{Where: p.Host, Code: p.Code, What: p.Text, Remedy: advice.Complete(p.Hint)})
 		}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"muster/provision/scratch"
+	"muster/provision/base/scratch"
 )
 
 // pipeCopies lets a command, and the programs that it starts, read an identity from a pipe more than once.

@@ -12,7 +12,7 @@ import (
 	"muster/provision"
 	"muster/provision/inventory"
 	"muster/provision/plan"
-	"muster/provision/shellword"
+	"muster/templates/shellword"
 )
 
 // exitDrift is the exit code of plan when there are changes to make. All its

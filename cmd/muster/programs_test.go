@@ -1,9 +1,7 @@
 package main
 
 import (
-	"bytes"
 	"errors"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,26 +9,18 @@ import (
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"muster/provision/test/support/testenv"
 )
 
-// prepared returns a function that builds a program once, in the directory that the tests of
-// provision use too. See provision/internal/test/testenv.
+// prepared returns a function that builds a program once.
 func prepared(name string) func() (string, error) {
-	return sync.OnceValues(func() (string, error) {
-		var errs bytes.Buffer
-		cmd := exec.Command("go", "run", "muster/provision/internal/test/testenv/prepare", name)
-		cmd.Stderr = &errs
-		path, err := cmd.Output()
-		if err != nil {
-			return "", fmt.Errorf("prepare %s: %w\n%s", name, err, &errs)
-		}
-		return string(path), nil
-	})
+	return sync.OnceValues(func() (string, error) { return testenv.Build(name) })
 }
 
 var (
 	// launchers is a directory with small programs that run musterd and musterctl.
-	launchers   = prepared("launchers")
+	launchers   = sync.OnceValues(testenv.BuildLaunchers)
 	etcdProgram = prepared("etcd")
 	realServer  = prepared("musterd")
 	realClient  = prepared("musterctl")

@@ -13,13 +13,13 @@ import (
 	"github.com/jedib0t/go-pretty/v6/progress"
 	"github.com/jedib0t/go-pretty/v6/text"
 
-	"muster/cmd/muster/internal/screen"
-	"muster/provision/engine"
+	"muster/cmd/muster/internal/ui/screen"
+	"muster/provision"
 )
 
 // reporter shows the progress of an operation until stop.
 type reporter interface {
-	engine.Reporter
+	provision.Reporter
 	stop(ok bool)
 }
 
@@ -38,31 +38,31 @@ func (a *app) live() bool { return a.output != outputJSON && isTerminal(a.err) }
 // or plain lines on w.
 func (a *app) lineReporter(w io.Writer) reporter {
 	if a.output == outputJSON {
-		return reporterFunc(func(e engine.Event) { _ = a.print.Notice(jsonEventOf(e), nil) })
+		return reporterFunc(func(e provision.Event) { _ = a.print.Notice(jsonEventOf(e), nil) })
 	}
 	return &plainReporter{out: w, brief: a.briefProgress && !a.log.Enabled(context.Background(), slog.LevelInfo)}
 }
 
 // reporterFunc is a reporter that needs no stop.
-type reporterFunc func(engine.Event)
+type reporterFunc func(provision.Event)
 
-func (f reporterFunc) Report(e engine.Event) { f(e) }
-func (reporterFunc) stop(bool)               {}
+func (f reporterFunc) Report(e provision.Event) { f(e) }
+func (reporterFunc) stop(bool)                  {}
 
 // jsonEvent is the form of one line. The last line of an operation has kind
 // "result" or "error".
 type jsonEvent struct {
-	Time    time.Time   `json:"time"`
-	Kind    engine.Kind `json:"kind"`
-	Cluster string      `json:"cluster,omitempty"` // when there are several
-	Step    string      `json:"step"`
-	Host    string      `json:"host,omitempty"`
-	Text    string      `json:"text,omitempty"`
+	Time    time.Time           `json:"time"`
+	Kind    provision.EventKind `json:"kind"`
+	Cluster string              `json:"cluster,omitempty"` // when there are several
+	Step    string              `json:"step"`
+	Host    string              `json:"host,omitempty"`
+	Text    string              `json:"text,omitempty"`
 	// Problem marks a warning that repeats a problem of status.
 	Problem bool `json:"problem,omitempty"`
 }
 
-func jsonEventOf(e engine.Event) jsonEvent {
+func jsonEventOf(e provision.Event) jsonEvent {
 	return jsonEvent{Time: e.Time, Kind: e.Kind, Cluster: e.Cluster, Step: e.Step, Host: e.Host, Text: e.Text, Problem: e.Problem}
 }
 
@@ -87,7 +87,7 @@ type transfer struct{ cluster, host, step string }
 const transferLineInterval = 10 * time.Second
 
 // due reports whether an event about the progress of a transfer gets a line.
-func (r *plainReporter) due(e engine.Event) bool {
+func (r *plainReporter) due(e provision.Event) bool {
 	key := transfer{e.Cluster, e.Host, e.Step}
 	last, begun := r.transfers[key]
 	if begun && e.Time.Sub(last) < transferLineInterval {
@@ -101,7 +101,7 @@ func (r *plainReporter) due(e engine.Event) bool {
 }
 
 // sum returns the line for the first change of a step on a host.
-func (r *plainReporter) sum(e engine.Event) (line string, first bool) {
+func (r *plainReporter) sum(e provision.Event) (line string, first bool) {
 	key := transfer{e.Cluster, e.Host, e.Step}
 	if r.summed[key] {
 		return "", false
@@ -113,19 +113,19 @@ func (r *plainReporter) sum(e engine.Event) (line string, first bool) {
 	return plainLine(e)
 }
 
-func (r *plainReporter) Report(e engine.Event) {
+func (r *plainReporter) Report(e provision.Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if e.Kind == engine.Failed || e.Host == "" && (e.Kind == engine.Started || e.Kind == engine.Done) {
+	if e.Kind == provision.EventFailed || e.Host == "" && (e.Kind == provision.EventStarted || e.Kind == provision.EventDone) {
 		delete(r.headings, e.Cluster)
 	}
 	line, ok := plainLine(e)
-	if r.brief && e.Kind == engine.Changed && e.Display().Routine {
+	if r.brief && e.Kind == provision.EventChanged && e.Display().Routine {
 		line, ok = r.sum(e)
 	}
 	switch {
-	case !ok, e.Kind == engine.Progress && !r.due(e):
-	case e.Kind == engine.Started && !e.Display().Waits:
+	case !ok, e.Kind == provision.EventProgress && !r.due(e):
+	case e.Kind == provision.EventStarted && !e.Display().Waits:
 		if r.headings == nil {
 			r.headings = map[string]string{}
 		}
@@ -142,21 +142,23 @@ func (r *plainReporter) Report(e engine.Event) {
 func (*plainReporter) stop(bool) {}
 
 // only returns a plainReporter for some events.
-func only(w io.Writer, wanted func(engine.Event) bool) reporter {
+func only(w io.Writer, wanted func(provision.Event) bool) reporter {
 	plain := &plainReporter{out: w}
-	return reporterFunc(func(e engine.Event) {
+	return reporterFunc(func(e provision.Event) {
 		if wanted(e) {
 			plain.Report(e)
 		}
 	})
 }
 
-func isTrouble(e engine.Event) bool { return e.Kind == engine.Warning || e.Kind == engine.Failed }
+func isTrouble(e provision.Event) bool {
+	return e.Kind == provision.EventWarning || e.Kind == provision.EventFailed
+}
 
 // allHosts replaces the host in lines about the whole cluster.
 const allHosts = "cluster"
 
-func plainLine(e engine.Event) (string, bool) {
+func plainLine(e provision.Event) (string, bool) {
 	host := e.Host
 	switch {
 	case host == "" && e.Cluster != "":
@@ -167,16 +169,16 @@ func plainLine(e engine.Event) (string, bool) {
 		host = e.Cluster + "/" + host
 	}
 	switch e.Kind {
-	case engine.Changed, engine.Note, engine.Progress:
+	case provision.EventChanged, provision.EventNote, provision.EventProgress:
 		return host + ": " + e.Text, true
-	case engine.Warning:
+	case provision.EventWarning:
 		if e.Problem {
 			return host + ": problem: " + e.Text, true
 		}
 		return host + ": warning: " + e.Text, true
-	case engine.Started:
+	case provision.EventStarted:
 		return host + ": " + e.Display().Activity, e.Host == ""
-	case engine.Failed:
+	case provision.EventFailed:
 		// The step confirm ends with a refusal, which the error of the command explains.
 		return host + ": " + e.Display().Activity + " failed", e.Step != "confirm"
 	}
@@ -256,22 +258,22 @@ func (r *liveReporter) line(host, text string) string {
 	return shown(fmt.Sprintf("%-*s  %-*s", r.width, host, activityWidth, text))
 }
 
-func (r *liveReporter) Report(e engine.Event) {
+func (r *liveReporter) Report(e provision.Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch e.Kind {
-	case engine.Started:
+	case provision.EventStarted:
 		for _, h := range r.hosts {
 			if e.Host == "" || e.Host == h {
 				r.trackers[h].UpdateMessage(r.line(h, e.Display().Activity))
 			}
 		}
-	case engine.Failed:
+	case provision.EventFailed:
 		if t := r.trackers[e.Host]; t != nil {
 			t.UpdateMessage(r.line(e.Host, e.Display().Activity+" failed"))
 			t.MarkAsErrored()
 		}
-	case engine.Progress:
+	case provision.EventProgress:
 		host := cmp.Or(e.Host, allHosts)
 		t := r.trackers[host]
 		if t == nil { // the operation has no line for it
@@ -279,7 +281,7 @@ func (r *liveReporter) Report(e engine.Event) {
 			t = r.track(host, uint64(len(r.hosts)))
 		}
 		t.UpdateMessage(r.line(host, e.Text))
-	case engine.Note, engine.Warning:
+	case provision.EventNote, provision.EventWarning:
 		if line, ok := plainLine(e); ok {
 			r.writer.Log("%s", r.wrap(shown(strings.TrimPrefix(line, allHosts+": "))))
 		}

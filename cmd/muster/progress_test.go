@@ -5,14 +5,14 @@ import (
 	"testing"
 	"time"
 
-	"muster/provision/engine"
+	"muster/provision"
 )
 
 // The live display shows the progress of a transfer, also for a host without a line.
 func TestLiveProgress(t *testing.T) {
 	out := newWaitingWriter("controller-1  musterd: 12 MiB of 29 MiB, 4.0 MiB/s")
 	r := newLiveReporter(out, textWriter{}.wrap, []string{"controller-0"}, false)
-	r.Report(engine.Event{Kind: engine.Progress, Step: "programs", Host: "controller-1", Text: "musterd: 12 MiB of 29 MiB, 4.0 MiB/s"})
+	r.Report(provision.Event{Kind: provision.EventProgress, Step: "programs", Host: "controller-1", Text: "musterd: 12 MiB of 29 MiB, 4.0 MiB/s"})
 	out.wait(t)
 	r.stop(true)
 }
@@ -21,9 +21,9 @@ func TestLiveProgress(t *testing.T) {
 func TestPlainProgress(t *testing.T) {
 	var out collected
 	r := &plainReporter{out: &out}
-	r.Report(engine.Event{Kind: engine.Started, Step: "roll"})
+	r.Report(provision.Event{Kind: provision.EventStarted, Step: "roll"})
 	for second := range 25 {
-		e := engine.Event{Time: time.Unix(int64(second), 0), Kind: engine.Progress, Step: "roll", Host: "controller-0", Text: fmt.Sprintf("snapshot: %d MiB of 25 MiB", second)}
+		e := provision.Event{Time: time.Unix(int64(second), 0), Kind: provision.EventProgress, Step: "roll", Host: "controller-0", Text: fmt.Sprintf("snapshot: %d MiB of 25 MiB", second)}
 		r.Report(e)
 		if second < 9 {
 			e.Host = "controller-1"
@@ -44,19 +44,19 @@ controller-0: snapshot: 20 MiB of 25 MiB
 func TestPlainHeadings(t *testing.T) {
 	var out collected
 	r := &plainReporter{out: &out}
-	for _, e := range []engine.Event{
-		{Kind: engine.Started, Step: "plan"},
-		{Kind: engine.Done, Step: "plan"},
-		{Kind: engine.Started, Step: "roll"},
-		{Kind: engine.Changed, Step: "roll", Host: "controller-0", Text: "restarted musterd.service"},
-		{Kind: engine.Changed, Step: "roll", Host: "controller-1", Text: "restarted musterd.service"},
-		{Kind: engine.Done, Step: "roll"},
-		{Kind: engine.Started, Step: "members"},
-		{Kind: engine.Failed, Step: "members", Host: "controller-2"},
-		{Kind: engine.Started, Step: "confirm"},
-		{Kind: engine.Failed, Step: "confirm"},
-		{Kind: engine.Started, Step: "verify"},
-		{Kind: engine.Done, Step: "verify"},
+	for _, e := range []provision.Event{
+		{Kind: provision.EventStarted, Step: "plan"},
+		{Kind: provision.EventDone, Step: "plan"},
+		{Kind: provision.EventStarted, Step: "roll"},
+		{Kind: provision.EventChanged, Step: "roll", Host: "controller-0", Text: "restarted musterd.service"},
+		{Kind: provision.EventChanged, Step: "roll", Host: "controller-1", Text: "restarted musterd.service"},
+		{Kind: provision.EventDone, Step: "roll"},
+		{Kind: provision.EventStarted, Step: "members"},
+		{Kind: provision.EventFailed, Step: "members", Host: "controller-2"},
+		{Kind: provision.EventStarted, Step: "confirm"},
+		{Kind: provision.EventFailed, Step: "confirm"},
+		{Kind: provision.EventStarted, Step: "verify"},
+		{Kind: provision.EventDone, Step: "verify"},
 	} {
 		r.Report(e)
 	}
@@ -75,11 +75,11 @@ cluster: verifying the cluster
 func TestBriefProgress(t *testing.T) {
 	var out collected
 	r := &plainReporter{out: &out, brief: true}
-	for _, e := range []engine.Event{
+	for _, e := range []provision.Event{
 		{Step: "files", Host: "a", Text: "wrote ca.crt"}, {Step: "files", Host: "b", Text: "wrote ca.crt"}, {Step: "files", Host: "a", Text: "wrote peer.crt"},
 		{Step: "make room", Host: "a", Text: "moved the data aside"},
 	} {
-		e.Kind = engine.Changed
+		e.Kind = provision.EventChanged
 		r.Report(e)
 	}
 	if want := "a: installing files\nb: installing files\na: moved the data aside\n"; string(out) != want {

@@ -6,10 +6,9 @@ import (
 	"fmt"
 	"sync"
 
-	"muster/cmd/muster/internal/question"
+	"muster/cmd/muster/internal/ui/question"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
-	"muster/provision/engine"
 )
 
 // consent is how a script answers a question: with a flag, which may have been given.
@@ -62,7 +61,7 @@ type dialog struct {
 	// seen has the warnings: hosts are checked before the question, and again after it.
 	seen map[[2]string]bool
 	// held are the notes that a form would repeat.
-	held []engine.Event
+	held []provision.Event
 }
 
 func (a *app) newDialog(hosts []string) *dialog {
@@ -70,8 +69,8 @@ func (a *app) newDialog(hosts []string) *dialog {
 }
 
 // Report implements engine.Reporter.
-func (d *dialog) Report(e engine.Event) {
-	if e.Kind == engine.Done && e.Step == "confirm" && !d.plans {
+func (d *dialog) Report(e provision.Event) {
+	if e.Kind == provision.EventDone && e.Step == "confirm" && !d.plans {
 		d.resume()
 	}
 	d.mu.Lock()
@@ -80,11 +79,11 @@ func (d *dialog) Report(e engine.Event) {
 	switch {
 	case d.live != nil:
 		d.live.Report(e)
-	case !d.app.live(), e.Kind == engine.Failed:
+	case !d.app.live(), e.Kind == provision.EventFailed:
 		d.plain.Report(e)
-	case e.Kind == engine.Note && e.Display().Routine && !d.plans && !d.app.wide:
+	case e.Kind == provision.EventNote && e.Display().Routine && !d.plans && !d.app.wide:
 		d.held = append(d.held, e)
-	case e.Kind == engine.Warning && !d.seen[key], !d.plans && e.Kind != engine.Started && e.Kind != engine.Warning:
+	case e.Kind == provision.EventWarning && !d.seen[key], !d.plans && e.Kind != provision.EventStarted && e.Kind != provision.EventWarning:
 		d.seen[key] = true
 		d.plain.Report(e)
 	}

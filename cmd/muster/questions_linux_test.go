@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"muster/kvserver/report"
-	"muster/provision/found"
-	"muster/provision/simulated/oldetcd"
+	"muster/provision"
+	"muster/provision/test/support/installers"
 )
 
 // formOnScreen matches the rows from the title of a form to its question.
@@ -110,7 +110,7 @@ func (w *workstation) unknownKeyScreen(t *testing.T, dir string, screen func(nam
 // oldCluster returns an inventory of three hosts on which another installer runs etcd.
 func (w *workstation) oldCluster(t *testing.T) string {
 	c := simulatedCluster(t)
-	old := oldetcd.Cluster{Installer: found.Etcdadm, Hosts: c.Hosts, Program: mustPrepare(t, etcdProgram), PKI: t.TempDir() + "/pki"}
+	old := installers.Cluster{Installer: provision.InstallerEtcdadm, Hosts: c.Hosts, Program: mustPrepare(t, etcdProgram), PKI: t.TempDir() + "/pki"}
 	if _, err := old.Install(t.Context()); err != nil {
 		t.Fatal(err)
 	}

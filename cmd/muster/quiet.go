@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/provision"
-	"muster/provision/engine"
 	"muster/provision/hint"
 )
 
@@ -26,7 +25,7 @@ type jobReporter struct {
 	warned atomic.Bool
 
 	mu             sync.Mutex
-	problems, rest []engine.Event
+	problems, rest []provision.Event
 }
 
 // newJobReporter is newReporter for a command that has --quiet.
@@ -37,7 +36,7 @@ func (a *app) newJobReporter(flags operationFlags, hosts []string) reporter {
 	return a.newReporter(hosts)
 }
 
-func (r *jobReporter) Report(e engine.Event) {
+func (r *jobReporter) Report(e provision.Event) {
 	if !isTrouble(e) {
 		return
 	}

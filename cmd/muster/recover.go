@@ -10,9 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/hostname"
-	"muster/cmd/muster/internal/question"
+	"muster/cmd/muster/internal/ui/question"
 	"muster/provision"
-	"muster/provision/recovery"
 )
 
 func newRecoverCommand(a *app) *cobra.Command {
@@ -77,7 +76,7 @@ func (a *app) recover(ctx context.Context, flags operationFlags, how provision.R
 		return err
 	}
 	d := a.newDialog(hostNames(cluster))
-	how.Confirm = func(find recovery.Find) (bool, error) {
+	how.Confirm = func(find provision.RecoveryChoice) (bool, error) {
 		if err := a.print.Notice(map[string]any{"time": time.Now(), "kind": "found", "found": find}, nil); err != nil {
 			return false, err
 		}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/internal/paste"
-	"muster/cmd/muster/internal/question"
+	"muster/cmd/muster/internal/ui/paste"
+	"muster/cmd/muster/internal/ui/question"
 	"muster/provision"
 	"muster/provision/snapshot"
 )

@@ -13,12 +13,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/backups"
-	"muster/cmd/muster/internal/question"
+	"muster/cmd/muster/internal/ui/question"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/hint"
 	"muster/provision/inventory"
-	"muster/provision/restore"
 	"muster/provision/snapshot"
 )
 
@@ -166,7 +165,7 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source backups.
 		printLastWrite(a.err, source, state)
 	}
 	first := "the history of the cluster starts" // a resumed restore does not ask, and clients may have written since
-	how.Confirm = func(loss restore.Loss) (bool, error) {
+	how.Confirm = func(loss provision.Loss) (bool, error) {
 		first = "new writes continue"
 		if err := a.print.Notice(map[string]any{"time": time.Now(), "kind": "loss", "loss": loss}, nil); err != nil {
 			return false, err
@@ -203,7 +202,7 @@ type restoreResult struct {
 	Revision int64  `json:"revision"`
 	Before   string `json:"before,omitempty"`
 	NewCA    bool   `json:"newCA,omitempty"`
-	restore.Moves
+	provision.Moves
 	ControlPlane provision.ControlPlane `json:"controlPlane"`
 }
 
@@ -221,7 +220,7 @@ func printAftermath(w io.Writer, cluster *inventory.Cluster, r *provision.Restor
 		text = "restarted and ready: " + strings.Join(ready, ", ") + "\n" + text
 	}
 	if r.NewCA {
-		text += "the CA is new: every client needs new certificate files from " + restore.ClientFilesFrom(cluster) + "\n"
+		text += "the CA is new: every client needs new certificate files from " + provision.ClientFilesFrom(cluster) + "\n"
 	}
 	if r.Before != "" {
 		text += fmt.Sprintf("to return to the state before:\n  %s %s %s\n", invocation("muster"), snapshot.RestoreCommand(r.Before), inventoryFlags(cluster, several))
@@ -236,7 +235,7 @@ func controlPlaneError(r *provision.RestoreReport) error {
 	return hint.Add(errors.New("the data is restored, but Kubernetes does not work yet"), "do not restore again; repair and restart the components that the result names")
 }
 
-func movesText(m restore.Moves) string {
+func movesText(m provision.Moves) string {
 	var b strings.Builder
 	if len(m.LeftBehind) > 0 {
 		b.WriteString("the machines of these former members must stay off, or be erased; together they could serve the old data:\n")

@@ -14,15 +14,15 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"muster/cmd/muster/internal/backups"
-	"muster/cmd/muster/internal/output"
-	"muster/cmd/muster/internal/partial"
+	"muster/cmd/muster/internal/ui/output"
 	"muster/cmd/muster/internal/usage"
 	"muster/pki"
 	"muster/provision"
+	"muster/provision/base/keyname"
 	"muster/provision/inventory"
-	"muster/provision/keyname"
-	"muster/provision/shellword"
 	"muster/provision/snapshot"
+	"muster/provision/snapshot/partial"
+	"muster/templates/shellword"
 )
 
 // partFlags are the flags with which restore brings back only some keys.

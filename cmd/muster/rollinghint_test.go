@@ -7,14 +7,13 @@ import (
 	"testing"
 
 	"muster/provision"
-	"muster/provision/engine"
 )
 
 func TestRollingHintLeavesOutFinishedHosts(t *testing.T) {
 	exec := execFlags{returnTimeout: provision.DefaultReturnTimeout}
 	exec.Command = []string{"reboot"}
 	for _, cause := range []error{context.Canceled, io.EOF} {
-		failure := &provision.Failure{Errors: engine.Errors{{Step: "run", Err: cause}}}
+		failure := &provision.Failure{Errors: provision.StepErrors{{Step: "run", Err: cause}}}
 		for remaining, want := range map[string]string{"c": "muster exec --rolling c -- reboot", "": "has run on all hosts"} {
 			got := rollingHint(failure, operationFlags{}, exec, strings.Fields(remaining))
 			if !strings.HasSuffix(got, want) || strings.Contains(got, "again") {

@@ -17,7 +17,6 @@ import (
 
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
-	"muster/provision/engine"
 )
 
 // errUnhealthy makes status exit with 1, after the status was printed.
@@ -77,7 +76,7 @@ func (a *app) status(ctx context.Context, flags operationFlags) error {
 		return a.statusFleet(ctx, flags, clusters)
 	}
 	cluster := clusters[0]
-	notes := only(a.err, func(e engine.Event) bool { return e.Kind == engine.Note && e.Host == "" })
+	notes := only(a.err, func(e provision.Event) bool { return e.Kind == provision.EventNote && e.Host == "" })
 	status, err := provision.GetStatus(ctx, cluster, a.options(ctx, flags, notes))
 	if err != nil {
 		return err

@@ -10,7 +10,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"muster/cmd/muster/internal/certificates"
-	"muster/cmd/muster/internal/top"
+	"muster/cmd/muster/internal/ui/top"
 	"muster/provision"
 	"muster/provision/inventory"
 	"muster/provision/snapshot"

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 	"golang.org/x/term"
 
-	"muster/cmd/muster/internal/screen"
+	"muster/cmd/muster/internal/ui/screen"
 )
 
 // textWriter writes text, parts of which come from hosts. It shows control characters as

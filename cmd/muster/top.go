@@ -11,7 +11,7 @@ import (
 
 	"muster/cmd/muster/internal/backups"
 	"muster/cmd/muster/internal/inventories"
-	"muster/cmd/muster/internal/top"
+	"muster/cmd/muster/internal/ui/top"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/inventory"

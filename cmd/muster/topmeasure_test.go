@@ -28,7 +28,7 @@ import (
 
 	"muster/pki"
 	"muster/provision"
-	"muster/provision/member"
+	"muster/provision/etcdclient"
 )
 
 var topKeys = flag.Int("top.keys", 0, "measure muster top on a store with so many keys")
@@ -54,11 +54,11 @@ func TestMeasureTop(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	config, err := member.TLS(ca, pair)
+	config, err := etcdclient.TLS(ca, pair)
 	if err != nil {
 		t.Fatal(err)
 	}
-	client, err := member.Connect(leader.Endpoint, config, new(net.Dialer).DialContext)
+	client, err := etcdclient.Connect(leader.Endpoint, config, new(net.Dialer).DialContext)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/inventories"
-	"muster/cmd/muster/internal/output"
-	"muster/cmd/muster/internal/question"
+	"muster/cmd/muster/internal/ui/output"
+	"muster/cmd/muster/internal/ui/question"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/inventory"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/internal/output"
+	"muster/cmd/muster/internal/ui/output"
 	"muster/kvserver/report"
 )
 

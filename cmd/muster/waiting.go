@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"muster/cmd/muster/internal/screen"
+	"muster/cmd/muster/internal/ui/screen"
 )
 
 // showWaits lets the terminal show what the command waits for, until close.

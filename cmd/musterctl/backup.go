@@ -17,7 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/pki"
-	"muster/provision/member"
+	"muster/provision/etcdclient"
 	"muster/provision/snapshot"
 )
 
@@ -90,7 +90,7 @@ func (files pemFiles) saveBackup(ctx context.Context, out io.Writer, endpoint st
 		}
 		texts[i] = text
 	}
-	saved, err := saveSnapshot(ctx, endpoint, member.Access{CA: texts[0], Cert: texts[1], Key: texts[2]}, place, origin)
+	saved, err := saveSnapshot(ctx, endpoint, etcdclient.Access{CA: texts[0], Cert: texts[1], Key: texts[2]}, place, origin)
 	if err != nil {
 		return err
 	}
@@ -100,7 +100,7 @@ func (files pemFiles) saveBackup(ctx context.Context, out io.Writer, endpoint st
 }
 
 func saveForMuster(ctx context.Context, out io.Writer, endpoint string, place snapshot.Place, origin snapshot.Origin) error {
-	var access member.Access
+	var access etcdclient.Access
 	if err := json.NewDecoder(os.Stdin).Decode(&access); err != nil {
 		return fmt.Errorf("read the certificates: %w", err)
 	}
@@ -121,12 +121,12 @@ func saveForMuster(ctx context.Context, out io.Writer, endpoint string, place sn
 	return json.NewEncoder(out).Encode(saved.Manifest)
 }
 
-func saveSnapshot(ctx context.Context, endpoint string, access member.Access, place snapshot.Place, origin snapshot.Origin) (*snapshot.Saved, error) {
-	config, err := member.TLS(access.CA, pki.Pair{Cert: access.Cert, Key: access.Key})
+func saveSnapshot(ctx context.Context, endpoint string, access etcdclient.Access, place snapshot.Place, origin snapshot.Origin) (*snapshot.Saved, error) {
+	config, err := etcdclient.TLS(access.CA, pki.Pair{Cert: access.Cert, Key: access.Key})
 	if err != nil {
 		return nil, err
 	}
-	client, err := member.ConnectAsRoot(access.RootPassword, endpoint, config, new(net.Dialer).DialContext)
+	client, err := etcdclient.ConnectAsRoot(access.RootPassword, endpoint, config, new(net.Dialer).DialContext)
 	if err != nil {
 		return nil, err
 	}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"muster/provision/shellword"
+	"muster/templates/shellword"
 )
 
 var (

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/provision/handout"
+	"muster/provision/onhost/fileserver"
 )
 
 // newHandoutCommand offers files to the other hosts. muster runs it, and ends it by closing its standard input.
@@ -17,7 +17,7 @@ func newHandoutCommand() *cobra.Command {
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return handout.Serve(cmd.Context(), os.Stdin, os.Stdout, args[0], args[1:])
+			return fileserver.Serve(cmd.Context(), os.Stdin, os.Stdout, args[0], args[1:])
 		},
 	}
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"muster/provision/probe"
+	"muster/provision/onhost/probe"
 )
 
 // newProbeCommand measures the performance of the host. "muster doctor" runs it

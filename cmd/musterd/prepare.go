@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 
 	"muster/kvserver"
-	"muster/kvserver/etcdsnap"
 	"muster/kvserver/hint"
 )
 
@@ -36,7 +35,7 @@ prints its revision, number of keys and hash.
 `
 
 func runPrepare(ctx context.Context, args []string, stdin io.Reader, stdout io.Writer) error {
-	var changes etcdsnap.Changes
+	var changes kvserver.SnapshotChanges
 	flags := flag.NewFlagSet(prepareCommand, flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
 	flags.Int64Var(&changes.Revision, "revision", 0, "")
@@ -63,7 +62,7 @@ func runPrepare(ctx context.Context, args []string, stdin io.Reader, stdout io.W
 	}
 	snapshot, target := flags.Arg(0), flags.Arg(1)
 	if *awaits {
-		changes.Sequel = func() (*etcdsnap.File, error) {
+		changes.Sequel = func() (*kvserver.SnapshotFile, error) {
 			fmt.Fprintln(stdout, "loaded")
 			return receiveSequel(ctx, stdin, filepath.Join(target, "sequel.db"))
 		}
@@ -71,9 +70,9 @@ func runPrepare(ctx context.Context, args []string, stdin io.Reader, stdout io.W
 	var result any
 	switch {
 	case *after > 0:
-		return derive(ctx, snapshot, target, func(f *etcdsnap.File, w io.Writer) error { return f.WriteSequel(ctx, *after, w) })
+		return derive(ctx, snapshot, target, func(f *kvserver.SnapshotFile, w io.Writer) error { return f.WriteSequel(ctx, *after, w) })
 	case *excerpt:
-		err = derive(ctx, snapshot, target, func(f *etcdsnap.File, w io.Writer) (err error) {
+		err = derive(ctx, snapshot, target, func(f *kvserver.SnapshotFile, w io.Writer) (err error) {
 			result, err = f.Describe(ctx, w)
 			return err
 		})
@@ -87,7 +86,7 @@ func runPrepare(ctx context.Context, args []string, stdin io.Reader, stdout io.W
 }
 
 func printInUse(ctx context.Context, snapshot string, revision int64, stdout io.Writer) error {
-	file, err := etcdsnap.OpenUnverified(ctx, snapshot)
+	file, err := kvserver.OpenUnverifiedSnapshot(ctx, snapshot)
 	if err != nil {
 		return err
 	}
@@ -99,15 +98,15 @@ func printInUse(ctx context.Context, snapshot string, revision int64, stdout io.
 }
 
 // derive writes a file from a snapshot.
-func derive(ctx context.Context, snapshot, target string, write func(*etcdsnap.File, io.Writer) error) error {
-	file, err := etcdsnap.OpenUnverified(ctx, snapshot)
+func derive(ctx context.Context, snapshot, target string, write func(*kvserver.SnapshotFile, io.Writer) error) error {
+	file, err := kvserver.OpenUnverifiedSnapshot(ctx, snapshot)
 	if err != nil {
 		return err
 	}
 	return errors.Join(writePrivate(target, func(w io.Writer) error { return write(file, w) }), file.Close())
 }
 
-func receiveSequel(ctx context.Context, from io.Reader, path string) (*etcdsnap.File, error) {
+func receiveSequel(ctx context.Context, from io.Reader, path string) (*kvserver.SnapshotFile, error) {
 	defer os.Remove(path) //nolint:errcheck // it goes with its directory
 	err := writePrivate(path, func(w io.Writer) error {
 		_, err := io.Copy(w, from)
@@ -116,7 +115,7 @@ func receiveSequel(ctx context.Context, from io.Reader, path string) (*etcdsnap.
 	if err != nil {
 		return nil, err
 	}
-	return etcdsnap.Open(ctx, path)
+	return kvserver.OpenSnapshot(ctx, path)
 }
 
 func writePrivate(path string, write func(io.Writer) error) error {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"muster/kvserver/internal/objectstore"
+	"muster/kvserver/internal/backup/objectstore"
 )
 
 const (

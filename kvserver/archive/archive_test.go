@@ -21,7 +21,7 @@ import (
 
 	"muster/kvserver"
 	"muster/kvserver/archive"
-	"muster/kvserver/machine"
+	"muster/kvserver/internal/store/machine"
 	"muster/kvserver/test/support/inprocess"
 	"muster/kvserver/test/support/wait"
 )

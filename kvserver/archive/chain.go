@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"muster/kvserver/hint"
-	"muster/kvserver/internal/objectstore"
+	"muster/kvserver/internal/backup/objectstore"
 )
 
 // errDamaged is wrapped when an object is missing, or is not what was written.

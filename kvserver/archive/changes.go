@@ -15,8 +15,8 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"muster/kvserver/hint"
-	"muster/kvserver/machine"
-	"muster/kvserver/replica"
+	"muster/kvserver/internal/replica"
+	"muster/kvserver/internal/store/machine"
 )
 
 // Change is a write or the deletion of a key.

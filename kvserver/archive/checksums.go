@@ -15,7 +15,7 @@ import (
 
 	"filippo.io/age"
 
-	"muster/kvserver/internal/objectstore"
+	"muster/kvserver/internal/backup/objectstore"
 )
 
 // checksum describes an object as it is stored, so that it can be checked without its key.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"muster/kvserver/internal/objectstore"
+	"muster/kvserver/internal/backup/objectstore"
 )
 
 // The upload of a large snapshot outlasts the start of the other hosts, and no list shows it until it is complete.

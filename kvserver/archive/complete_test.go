@@ -26,9 +26,9 @@ import (
 
 	"muster/kvserver"
 	"muster/kvserver/archive"
-	"muster/kvserver/etcdsnap"
-	"muster/kvserver/internal/objectstore"
-	"muster/kvserver/machine"
+	"muster/kvserver/internal/backup/etcdsnap"
+	"muster/kvserver/internal/backup/objectstore"
+	"muster/kvserver/internal/store/machine"
 )
 
 var seeds = flag.Uint64("archive.seeds", 3, "number of seeds for TestCompleteMeansRestorable")

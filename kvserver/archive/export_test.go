@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"muster/kvserver/internal/objectstore"
+	"muster/kvserver/internal/backup/objectstore"
 )
 
 // Use replaces the store of a writer that does not run yet.

@@ -5,9 +5,9 @@ import (
 	"context"
 	"errors"
 
-	"muster/kvserver/internal/lineage"
-	"muster/kvserver/internal/objectstore"
+	"muster/kvserver/internal/backup/objectstore"
 	"muster/kvserver/report"
+	"muster/kvserver/report/lineage"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"muster/kvserver/hint"
-	"muster/kvserver/internal/lineage"
+	"muster/kvserver/report/lineage"
 )
 
 // names returns objects from a short form: "a s10@5" is a snapshot of the cluster a after

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/kvserver/internal/objectstore"
+	"muster/kvserver/internal/backup/objectstore"
 	"muster/kvserver/report"
 )
 

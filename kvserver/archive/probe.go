@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"muster/kvserver/hint"
-	"muster/kvserver/internal/objectstore"
+	"muster/kvserver/internal/backup/objectstore"
 	"muster/kvserver/report"
 )
 

@@ -13,9 +13,9 @@ import (
 	"filippo.io/age"
 
 	"muster/kvserver/hint"
-	"muster/kvserver/internal/objectstore"
-	"muster/kvserver/internal/progress"
-	"muster/kvserver/machine"
+	"muster/kvserver/internal/backup/objectstore"
+	"muster/kvserver/internal/base/progress"
+	"muster/kvserver/internal/store/machine"
 )
 
 // unreadableError is returned for an object that is missing, or whose content is damaged. A failed

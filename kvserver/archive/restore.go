@@ -14,10 +14,10 @@ import (
 	"filippo.io/age"
 	"github.com/hashicorp/raft"
 
-	"muster/kvserver/etcdsnap"
-	"muster/kvserver/internal/progress"
-	"muster/kvserver/machine"
-	"muster/kvserver/replica"
+	"muster/kvserver/internal/backup/etcdsnap"
+	"muster/kvserver/internal/base/progress"
+	"muster/kvserver/internal/replica"
+	"muster/kvserver/internal/store/machine"
 )
 
 // State is what was restored from an archive.

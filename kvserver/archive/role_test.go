@@ -16,7 +16,7 @@ import (
 	"github.com/jonboulle/clockwork"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"muster/kvserver/internal/objectstore"
+	"muster/kvserver/internal/backup/objectstore"
 	"muster/kvserver/test/support/wait"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"muster/kvserver/internal/objectstore"
-	"muster/kvserver/replica"
+	"muster/kvserver/internal/backup/objectstore"
+	"muster/kvserver/internal/replica"
 )
 
 // series is one folder of an archive.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"muster/kvserver/hint"
-	"muster/kvserver/machine"
+	"muster/kvserver/internal/store/machine"
 )
 
 const (

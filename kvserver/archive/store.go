@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"muster/kvserver/hint"
-	"muster/kvserver/internal/objectstore"
+	"muster/kvserver/internal/backup/objectstore"
 )
 
 // Store keeps objects by name. An object appears when it is complete.

@@ -15,7 +15,7 @@ import (
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 
-	"muster/kvserver/internal/objectstore"
+	"muster/kvserver/internal/backup/objectstore"
 )
 
 // places returns an empty archive of each kind.

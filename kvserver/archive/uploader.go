@@ -16,9 +16,9 @@ import (
 	"github.com/hashicorp/raft"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"muster/kvserver/internal/objectstore"
-	"muster/kvserver/machine"
-	"muster/kvserver/replica"
+	"muster/kvserver/internal/backup/objectstore"
+	"muster/kvserver/internal/replica"
+	"muster/kvserver/internal/store/machine"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"muster/kvserver/internal/objectstore"
+	"muster/kvserver/internal/backup/objectstore"
 )
 
 // awayStore does not answer.

@@ -14,9 +14,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"muster/kvserver/internal/objectstore"
-	"muster/kvserver/machine"
-	"muster/kvserver/mvcc"
+	"muster/kvserver/internal/backup/objectstore"
+	"muster/kvserver/internal/store/machine"
+	"muster/kvserver/internal/store/mvcc"
 )
 
 // verifyEvery is how often the backup is verified.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"muster/kvserver/internal/objectstore"
+	"muster/kvserver/internal/backup/objectstore"
 )
 
 // In some stores a failed upload leaves a part of an object. This file tells those from whole ones

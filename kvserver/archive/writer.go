@@ -15,9 +15,9 @@ import (
 	"github.com/jonboulle/clockwork"
 
 	"muster/kvserver/hint"
-	"muster/kvserver/internal/objectstore"
-	"muster/kvserver/internal/platform"
-	"muster/kvserver/machine"
+	"muster/kvserver/internal/backup/objectstore"
+	"muster/kvserver/internal/base/platform"
+	"muster/kvserver/internal/store/machine"
 )
 
 // Source is the member that writes the archive.

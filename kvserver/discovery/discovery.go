@@ -18,7 +18,7 @@ import (
 	"go.uber.org/zap"
 
 	"muster/kvserver/hint"
-	"muster/kvserver/membership"
+	"muster/kvserver/internal/base/memberid"
 )
 
 // Config selects the source. At most one of Domain and Service.Endpoints is set.
@@ -75,7 +75,7 @@ func (c Config) Founders(ctx context.Context, name string, peerURLs []string, to
 		return initialCluster, token, err
 	}
 	service := c.Service
-	id := membership.MemberID(peerURLs, service.Token)
+	id := memberid.MemberID(peerURLs, service.Token)
 	own := make([]string, len(peerURLs))
 	for i, peerURL := range peerURLs {
 		own[i] = name + "=" + peerURL

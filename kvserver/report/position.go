@@ -7,7 +7,7 @@ import (
 	"cmp"
 	"slices"
 
-	"muster/kvserver/internal/lineage"
+	"muster/kvserver/report/lineage"
 )
 
 // Lineage is the history of a member's data.

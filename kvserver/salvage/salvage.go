@@ -18,13 +18,13 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"muster/kvserver/disk"
-	"muster/kvserver/etcdsnap"
 	"muster/kvserver/hint"
-	"muster/kvserver/internal/comparison"
-	"muster/kvserver/internal/lineage"
-	"muster/kvserver/machine"
-	"muster/kvserver/replica"
+	"muster/kvserver/internal/backup/etcdsnap"
+	"muster/kvserver/internal/maintenance/comparemembers"
+	"muster/kvserver/internal/replica"
+	"muster/kvserver/internal/store/machine"
 	"muster/kvserver/report"
+	"muster/kvserver/report/lineage"
 )
 
 // State is how complete the data of a member is. Of two members of a cluster, the one with
@@ -83,8 +83,8 @@ func (o Options) run(ctx context.Context) (*State, error) {
 	if err != nil {
 		return state, err
 	}
-	if cause, err := os.ReadFile(filepath.Join(o.Dir, comparison.RecordFile)); !errors.Is(err, os.ErrNotExist) {
-		state.WrongData = cmp.Or(strings.TrimSpace(string(cause)), "the file "+comparison.RecordFile+" does not say why")
+	if cause, err := os.ReadFile(filepath.Join(o.Dir, comparemembers.RecordFile)); !errors.Is(err, os.ErrNotExist) {
+		state.WrongData = cmp.Or(strings.TrimSpace(string(cause)), "the file "+comparemembers.RecordFile+" does not say why")
 	}
 	return state, nil
 }

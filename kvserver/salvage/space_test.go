@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/kvserver/replica"
+	"muster/kvserver/internal/replica"
 )
 
 func TestCopySparesTheDisk(t *testing.T) {

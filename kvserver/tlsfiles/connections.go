@@ -9,8 +9,8 @@ import (
 	"time"
 	"weak"
 
-	"muster/kvserver/internal/beat"
-	"muster/kvserver/internal/platform"
+	"muster/kvserver/internal/base/periodic"
+	"muster/kvserver/internal/base/platform"
 )
 
 // reviewEvery is how long a connection may outlive its CA.
@@ -65,7 +65,7 @@ func (c *Connections) Tracker(port *Credentials) func(*tls.Conn) {
 
 // Run reviews the connections until the context ends.
 func (c *Connections) Run(ctx context.Context) {
-	for range beat.Every(ctx.Done(), c.Platform.Interval(reviewEvery)) {
+	for range periodic.Every(ctx.Done(), c.Platform.Interval(reviewEvery)) {
 		c.review()
 	}
 }

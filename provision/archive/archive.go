@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"muster/kvserver/report"
+	"muster/provision/base/meter"
+	"muster/provision/base/scratch"
 	"muster/provision/hint"
-	"muster/provision/internal/meter"
-	"muster/provision/scratch"
 )
 
 // Place says where a continuous backup is.

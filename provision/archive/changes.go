@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"muster/provision/scratch"
+	"muster/provision/base/scratch"
 )
 
 // The kinds of a Change.

@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"strings"
 
-	"muster/provision/internal/ansible"
-	"muster/provision/shellword"
+	"muster/provision/inventory/internal/ansible"
+	"muster/templates/shellword"
 )
 
 func ansibleProblem(file string, other *ansible.Inventory) Problem {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/provision/calendar"
+	"muster/provision/inventory/calendar"
 )
 
 // Defaults of a Backup.

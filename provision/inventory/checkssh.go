@@ -13,7 +13,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"muster/pki/userkey"
-	"muster/provision/shellword"
+	"muster/templates/shellword"
 )
 
 // maxBastions bounds the machines one connection may go through.

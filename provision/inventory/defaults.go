@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"muster/provision/serverflag"
+	"muster/provision/inventory/serverflag"
 )
 
 // fillDefaults completes the cluster. It changes nothing that was given,

@@ -5,7 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"muster/provision/pemfile"
+	"muster/pki/pemfile"
 )
 
 // checkPKIFiles warns of files that muster cannot read: the CA, and all certificates if

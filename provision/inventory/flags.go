@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"muster/provision/serverflag"
+	"muster/provision/inventory/serverflag"
 )
 
 var flagShape = regexp.MustCompile(`^[a-z][a-z0-9-]*$`)

@@ -9,7 +9,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"muster/provision/internal/ansible"
+	"muster/provision/inventory/internal/ansible"
 )
 
 // MaxSize is the largest inventory accepted, in bytes. A hundred hosts with

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"muster/provision/yamledit"
+	"muster/provision/inventory/internal/yamledit"
 )
 
 // ErrNotListed means that the inventory has no entry for a machine.
@@ -78,3 +78,7 @@ func (c *Cluster) sshOf(name string) []place {
 	}
 	return found
 }
+
+// ErrYAMLForm means that the text of an inventory has a form to which a value cannot be added, for
+// example because an alias shares the mapping with another place.
+var ErrYAMLForm = yamledit.ErrForm

@@ -11,7 +11,7 @@ import (
 
 	"gopkg.in/ini.v1"
 
-	"muster/provision/pemfile"
+	"muster/pki/pemfile"
 )
 
 const credentialsShape = "write the file as ~/.aws/credentials: [default], aws_access_key_id = ..., aws_secret_access_key = ..."

@@ -1,6 +1,4 @@
-// Package plan compares what the hosts of a cluster should have with what they
-// have, without touching any of them. The same input gives the same plan, in
-// the same order.
+// Package plan has the changes that make a cluster what its inventory says, as a person reads and approves them.
 package plan
 
 import (
@@ -64,8 +62,8 @@ type Change struct {
 	// Shared says that the certificate is that of other clusters too, whose run
 	// may make it first.
 	Shared bool `json:"shared,omitempty"`
-
-	removed uint64 // the ID of the member to remove
+	// MemberID is the ID of the member to remove.
+	MemberID uint64 `json:"-"`
 }
 
 // Plan is every change that makes a cluster what its inventory says: first

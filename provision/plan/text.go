@@ -8,7 +8,7 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/text"
 
-	"muster/provision/internal/plural"
+	"muster/provision/base/plural"
 )
 
 // symbols begin the lines of a plan.

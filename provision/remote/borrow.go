@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"muster/provision/internal/openssh"
+	"muster/provision/remote/internal/openssh"
 )
 
 // borrow returns the user's OpenSSH ControlMaster for the last hop of route; nil if none is known to lead there.

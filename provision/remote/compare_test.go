@@ -31,7 +31,7 @@ import (
 	"golang.org/x/crypto/ssh/agent"
 
 	"muster/kvserver/test/support/randomtest"
-	"muster/provision/internal/test/testenv"
+	"muster/provision/test/support/testenv"
 )
 
 var (

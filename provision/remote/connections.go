@@ -12,7 +12,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"muster/provision/hint"
-	"muster/provision/internal/openssh"
+	"muster/provision/remote/internal/openssh"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"muster/provision/hint"
-	"muster/provision/internal/openssh"
+	"muster/provision/remote/internal/openssh"
 )
 
 // Options of a Dialer. With the zero value, it does what ssh does.

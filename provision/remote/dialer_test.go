@@ -21,7 +21,7 @@ import (
 	"golang.org/x/crypto/ssh/agent"
 	"golang.org/x/crypto/ssh/knownhosts"
 
-	"muster/provision/internal/test/testenv"
+	"muster/provision/test/support/testenv"
 )
 
 func testContext(t *testing.T) context.Context {

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"muster/provision/internal/openssh"
+	"muster/provision/remote/internal/openssh"
 )
 
 const (

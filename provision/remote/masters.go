@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"muster/provision/internal/openssh"
+	"muster/provision/remote/internal/openssh"
 )
 
 // Masters holds the logins that were made through OpenSSH, so that several Dialers ask for a password or

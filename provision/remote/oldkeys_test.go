@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"muster/provision/internal/test/testenv"
+	"muster/provision/test/support/testenv"
 )
 
 func keygen(t *testing.T, args ...string) {

@@ -18,7 +18,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"muster/provision/hint"
-	"muster/provision/internal/openssh"
+	"muster/provision/remote/internal/openssh"
 )
 
 // deniedError is a login of ssh that has failed after the host key was verified.

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"muster/provision/hint"
-	"muster/provision/internal/openssh"
+	"muster/provision/remote/internal/openssh"
 )
 
 // proxyConn is a connection through a ProxyCommand: its standard input and output.

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"muster/provision/hint"
-	"muster/provision/internal/openssh"
+	"muster/provision/remote/internal/openssh"
 )
 
 // ErrNoForwarding is wrapped when neither sshd nor a session can connect to an address.

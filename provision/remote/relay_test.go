@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"muster/provision/internal/test/testenv"
+	"muster/provision/test/support/testenv"
 )
 
 func TestRelayWithOneSessionPerConnection(t *testing.T) {

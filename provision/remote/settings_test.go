@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/provision/internal/test/testenv"
+	"muster/provision/test/support/testenv"
 )
 
 // ssh logs in as the local user if none is configured. muster has another default, but

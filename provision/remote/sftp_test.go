@@ -23,7 +23,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"muster/provision/hint"
-	"muster/provision/internal/test/testenv"
+	"muster/provision/test/support/testenv"
 )
 
 // hostKind is a host of TestCarriers. With sshd it is OpenSSH with these options, and otherwise the server of the tests.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"muster/kvserver/test/support/randomtest"
-	"muster/provision/internal/test/testenv"
+	"muster/provision/test/support/testenv"
 )
 
 // Scripts, arguments and files arrive unchanged whatever the login shell is and

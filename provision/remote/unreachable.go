@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"muster/provision/internal/openssh"
+	"muster/provision/remote/internal/openssh"
 )
 
 // UnreachableError is an SSH server that has not answered, directly or through a bastion, or has refused the login.

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"muster/provision/internal/openssh"
+	"muster/provision/remote/internal/openssh"
 )
 
 // This file chooses the way of a login: the own client, the user's master, or a new master.

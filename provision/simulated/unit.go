@@ -13,7 +13,7 @@ import (
 	"github.com/coreos/go-systemd/v22/unit"
 	"mvdan.cc/sh/v3/shell"
 
-	"muster/provision/calendar"
+	"muster/provision/inventory/calendar"
 	"muster/templates"
 )
 

@@ -18,8 +18,8 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 	"golang.org/x/crypto/ssh"
 
-	"muster/provision/internal/test/testenv"
 	"muster/provision/simulated"
+	"muster/provision/test/support/testenv"
 )
 
 // TestMain lets this binary stand in for a server: PLAY says which.

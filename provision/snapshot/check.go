@@ -21,8 +21,8 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"go.uber.org/zap"
 
+	"muster/provision/base/meter"
 	"muster/provision/hint"
-	"muster/provision/internal/meter"
 )
 
 var (

@@ -12,11 +12,11 @@ import (
 	"filippo.io/age"
 
 	"muster/pki/userkey"
-	"muster/provision/durable"
+	"muster/provision/base/durable"
+	"muster/provision/base/meter"
+	"muster/provision/base/scratch"
 	"muster/provision/hint"
-	"muster/provision/internal/meter"
-	"muster/provision/internal/space"
-	"muster/provision/shellword"
+	"muster/templates/shellword"
 )
 
 // EncryptedSuffix ends the name of a snapshot that is encrypted with age.
@@ -96,7 +96,7 @@ func Decrypted(ctx context.Context, file, identityFile string) (plain string, re
 		return "", nil, err
 	}
 	content = io.TeeReader(content, &meter.Counter{Total: info.Size(), Tell: meter.Begin(ctx, "decrypting the snapshot")})
-	if plain, remove, err = space.TempFile("muster-decrypted-", info.Size()); err != nil {
+	if plain, remove, err = scratch.TempFile("muster-decrypted-", info.Size()); err != nil {
 		return "", nil, err
 	}
 	if _, err := writeFile(plain, content); err != nil {

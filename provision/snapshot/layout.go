@@ -3,7 +3,7 @@ package snapshot
 import (
 	"context"
 
-	"muster/provision/keyname"
+	"muster/provision/base/keyname"
 )
 
 // Layout returns the layout of the keys in snapshots, as keyname.Detector does.

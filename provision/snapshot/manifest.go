@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"muster/provision/durable"
+	"muster/provision/base/durable"
 	"muster/provision/hint"
 )
 

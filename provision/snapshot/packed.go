@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"muster/provision/hint"
-	"muster/provision/shellword"
+	"muster/templates/shellword"
 )
 
 // checkPacked returns an error for a file that another program has compressed, archived or

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/provision/internal/test/testenv"
+	"muster/provision/test/support/testenv"
 )
 
 // TestPackedSnapshot packs a snapshot with the usual programs, and follows the hint.

@@ -15,8 +15,8 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"muster/provision/base/meter"
 	"muster/provision/hint"
-	"muster/provision/internal/meter"
 )
 
 const (

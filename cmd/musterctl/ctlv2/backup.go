@@ -13,7 +13,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 
 	"muster/kvserver/hint"
-	"muster/provision/durable"
+	"muster/provision/base/durable"
 )
 
 func (s *session) backupCommand() cli.Command {
@@ -48,7 +48,7 @@ type backup struct {
 	log, logTo string // where the logs are, if not in the directories
 }
 
-// What a data directory consists of; see DESIGN.md of kvserver/replica.
+// What a data directory consists of; see DESIGN.md of kvserver/internal/replica.
 const (
 	identityFile = "member.json"
 	logDir       = "log"

@@ -21,9 +21,9 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"muster/kvserver"
-	"muster/kvserver/internal/testclient"
 	"muster/kvserver/sockets"
 	"muster/kvserver/test/support/loopback"
+	"muster/kvserver/test/support/testclient"
 	"muster/kvserver/test/support/wait"
 )
 

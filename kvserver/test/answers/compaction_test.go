@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"muster/kvserver"
-	"muster/kvserver/internal/testclient"
+	"muster/kvserver/test/support/testclient"
 	"muster/kvserver/test/support/wait"
 )
 

@@ -10,7 +10,7 @@ import (
 	utl "go.etcd.io/etcd/etcdutl/v3/snapshot"
 	"go.uber.org/zap"
 
-	"muster/kvserver/internal/testclient"
+	"muster/kvserver/test/support/testclient"
 	"muster/kvserver/test/support/wait"
 )
 

@@ -25,8 +25,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"muster/kvserver"
-	"muster/kvserver/internal/testclient"
 	"muster/kvserver/test/support/loopback"
+	"muster/kvserver/test/support/testclient"
 )
 
 // exchange is an HTTP request as curl would send it.

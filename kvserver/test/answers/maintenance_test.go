@@ -15,8 +15,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/kvserver"
-	"muster/kvserver/etcdsnap"
-	"muster/kvserver/machine"
+	"muster/kvserver/internal/backup/etcdsnap"
+	"muster/kvserver/internal/store/machine"
 )
 
 // maintain makes a call of a method of the maintenance service.

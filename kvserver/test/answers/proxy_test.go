@@ -25,8 +25,8 @@ import (
 	"go.uber.org/zap"
 
 	"muster/kvserver"
-	"muster/kvserver/internal/testclient"
 	"muster/kvserver/test/support/loopback"
+	"muster/kvserver/test/support/testclient"
 )
 
 // bothSidesWithTLS starts servers that also accept TLS, at https instead of http.

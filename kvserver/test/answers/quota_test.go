@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"muster/kvserver"
-	"muster/kvserver/internal/testclient"
+	"muster/kvserver/test/support/testclient"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/embed"

@@ -10,9 +10,9 @@ import (
 	"google.golang.org/grpc"
 
 	"muster/kvserver"
-	"muster/kvserver/internal/testclient"
 	"muster/kvserver/test/support/etcd37"
 	"muster/kvserver/test/support/inprocess"
+	"muster/kvserver/test/support/testclient"
 	"muster/kvserver/test/support/tier"
 )
 

@@ -19,7 +19,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
 
-	"muster/kvserver/internal/comparison"
+	"muster/kvserver/internal/maintenance/comparemembers"
 	"muster/kvserver/test/chaos/cluster"
 	"muster/kvserver/test/chaos/disk"
 	"muster/kvserver/test/chaos/faults"
@@ -219,7 +219,7 @@ func (p epilogue) stopWrongValue(ctx context.Context, members []*cluster.Member)
 			return err
 		}
 		<-time.After(comparisons)
-		if _, err := os.Stat(filepath.Join(m.DataDir(), comparison.RecordFile)); err == nil {
+		if _, err := os.Stat(filepath.Join(m.DataDir(), comparemembers.RecordFile)); err == nil {
 			break
 		} else if attempt == 2 {
 			return fmt.Errorf("%s has not stopped: %w", m.Name, err)

@@ -18,7 +18,7 @@ import (
 	"google.golang.org/grpc/interop"
 	testgrpc "google.golang.org/grpc/interop/grpc_testing"
 
-	"muster/kvserver/rpcserver"
+	"muster/kvserver/internal/network/rpcserver"
 )
 
 func serve(t *testing.T, config rpcserver.Config) *net.TCPAddr {

@@ -21,7 +21,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"muster/kvserver"
-	"muster/kvserver/etcdsnap"
+	"muster/kvserver/internal/backup/etcdsnap"
 	"muster/kvserver/test/support/tier"
 )
 

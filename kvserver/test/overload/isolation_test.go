@@ -19,7 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"muster/kvserver"
-	"muster/kvserver/mvcc"
+	"muster/kvserver/internal/store/mvcc"
 	"muster/kvserver/report"
 	"muster/kvserver/test/support/inprocess"
 	"muster/kvserver/test/support/wait"

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"muster/pki"
-	"muster/provision/shellword"
+	"muster/templates/shellword"
 )
 
 // Leavers describes the members that an Uninstall takes away without removing them from their cluster.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/provision/shellword"
+	"muster/templates/shellword"
 )
 
 // APIServer is a kube-apiserver that uses the cluster. If none runs on a machine, Client is the

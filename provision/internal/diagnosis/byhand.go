@@ -6,7 +6,7 @@ import (
 	"path"
 	"slices"
 
-	"muster/provision/shellword"
+	"muster/templates/shellword"
 )
 
 // Guard is the link that keeps a musterd from starting, because its former data is gone.

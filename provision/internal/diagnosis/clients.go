@@ -9,7 +9,7 @@ import (
 
 	"muster/kvserver/report"
 	"muster/pki"
-	"muster/provision/shellword"
+	"muster/templates/shellword"
 )
 
 // OfCopies returns the findings of Of about exported certificates.

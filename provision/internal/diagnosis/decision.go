@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"muster/kvserver/report"
-	"muster/provision/shellword"
 	"muster/provision/snapshot"
+	"muster/templates/shellword"
 )
 
 // Request limits the sources that Rebuild may choose. The zero Request allows all.

@@ -1,6 +1,6 @@
 package diagnosis
 
-import "muster/provision/shellword"
+import "muster/templates/shellword"
 
 // AllowlistPolicy is the imagePullCredentialsVerificationPolicy with which a kubelet verifies all images but some.
 const AllowlistPolicy = "NeverVerifyAllowlistedImages"

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"muster/provision/shellword"
+	"muster/templates/shellword"
 )
 
 // Installation compares what muster has installed on a host with the inventory. It is zero unless the

@@ -3,7 +3,7 @@ package diagnosis
 import (
 	"fmt"
 
-	"muster/provision/shellword"
+	"muster/templates/shellword"
 )
 
 // kubeadmServing is where kubeadm keeps the certificate of the kube-apiserver.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/provision/shellword"
+	"muster/templates/shellword"
 )
 
 // Kubernetes tells one Kubernetes from another by its namespace kube-system, which the API refuses to delete.

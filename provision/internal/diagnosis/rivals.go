@@ -3,7 +3,7 @@ package diagnosis
 import (
 	"fmt"
 
-	"muster/provision/shellword"
+	"muster/templates/shellword"
 )
 
 // Rival is an enabled unit whose etcd has a port of the member.

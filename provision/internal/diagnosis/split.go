@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"muster/provision/internal/plural"
+	"muster/provision/base/plural"
 )
 
 // Surplus compares the newest keys of a member that serves another cluster with those of the inventory's cluster.

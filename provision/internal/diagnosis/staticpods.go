@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"slices"
 
-	"muster/provision/shellword"
+	"muster/templates/shellword"
 )
 
 // StaticPod is a pod that the kubelet of a machine is to run from a file.

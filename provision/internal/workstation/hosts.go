@@ -5,13 +5,13 @@ import (
 	"strings"
 	"time"
 
-	"muster/provision/observed"
+	"muster/provision/internal/host/actual"
 )
 
 // Host is a host of the inventory. Its record is zero if it is unknown.
 type Host struct {
 	Name, ClientURL string
-	Record          observed.Record
+	Record          actual.Record
 }
 
 // SawOn is Saw for a cluster that has just answered on some hosts. It keeps the entry and returns

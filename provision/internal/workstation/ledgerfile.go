@@ -15,7 +15,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 
 	"muster/pki"
-	"muster/provision/durable"
+	"muster/provision/base/durable"
 	"muster/provision/hint"
 	"muster/provision/inventory"
 )

@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"muster/pki/pemfile"
 	"muster/provision/inventory"
-	"muster/provision/pemfile"
 )
 
 // Names is what the workstation knows of the names of the members.

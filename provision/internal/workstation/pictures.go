@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"muster/provision/durable"
-	"muster/provision/internal/picture"
+	"muster/provision/base/durable"
+	"muster/provision/internal/host/baseline"
 	"muster/provision/inventory"
 )
 
@@ -18,16 +18,16 @@ func picturesPath(cluster *inventory.Cluster) string {
 }
 
 // ReadPictures returns the pictures of the machines from when they last worked. A file that cannot be used counts as none.
-func ReadPictures(cluster *inventory.Cluster) map[string]picture.Picture {
-	var all map[string]picture.Picture
+func ReadPictures(cluster *inventory.Cluster) map[string]baseline.Picture {
+	var all map[string]baseline.Picture
 	text, err := os.ReadFile(picturesPath(cluster))
 	if err != nil || json.Unmarshal(text, &all) != nil || all == nil {
-		return map[string]picture.Picture{}
+		return map[string]baseline.Picture{}
 	}
 	return all
 }
 
 // WritePictures replaces them. The ledger has created the directory.
-func WritePictures(cluster *inventory.Cluster, all map[string]picture.Picture) error {
+func WritePictures(cluster *inventory.Cluster, all map[string]baseline.Picture) error {
 	return durable.WriteFile(picturesPath(cluster), 0o600, func(w io.Writer) error { return json.NewEncoder(w).Encode(all) })
 }

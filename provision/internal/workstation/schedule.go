@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"muster/pki"
-	"muster/provision/desired"
+	"muster/provision/internal/host/desired"
 	"muster/provision/inventory"
-	"muster/provision/shellword"
+	"muster/templates/shellword"
 )
 
 // Program returns the absolute path of muster, for a job that has another PATH. It prefers a link in PATH to

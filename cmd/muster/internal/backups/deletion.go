@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"muster/cmd/muster/internal/kubeobject"
 	"muster/provision/archive"
+	"muster/provision/snapshot/kubeobject"
 )
 
 // deleting is the kind of a change to an object of Kubernetes that has a deletionTimestamp. A

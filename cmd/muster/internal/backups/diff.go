@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"muster/provision/keyname"
+	"muster/provision/base/keyname"
 	"muster/provision/snapshot"
 )
 

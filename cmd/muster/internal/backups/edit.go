@@ -1,8 +1,8 @@
 package backups
 
 import (
-	"muster/cmd/muster/internal/kubeobject"
 	"muster/provision/archive"
+	"muster/provision/snapshot/kubeobject"
 )
 
 // beforeEdit returns the state before the last edit of an existing key. The writes of a status that follow

@@ -8,15 +8,15 @@ import (
 	"slices"
 	"time"
 
-	"muster/cmd/muster/internal/kubeobject"
-	"muster/cmd/muster/internal/partial"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/archive"
+	"muster/provision/base/keyname"
 	"muster/provision/hint"
 	"muster/provision/inventory"
-	"muster/provision/keyname"
 	"muster/provision/snapshot"
+	"muster/provision/snapshot/kubeobject"
+	"muster/provision/snapshot/partial"
 )
 
 // KeyChanges is what a continuous backup knows of a key. It has no values. Its JSON form is stable.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"muster/provision/archive"
-	"muster/provision/keyname"
+	"muster/provision/base/keyname"
 )
 
 // replay reads a script of encrypted writes, one per second: +KEY creates, =KEY changes and -KEY

@@ -17,12 +17,11 @@ import (
 	"muster/kvserver/report"
 	"muster/provision"
 	"muster/provision/archive"
+	"muster/provision/base/scratch"
 	"muster/provision/hint"
 	"muster/provision/inventory"
-	"muster/provision/restore"
-	"muster/provision/scratch"
-	"muster/provision/shellword"
 	"muster/provision/snapshot"
+	"muster/templates/shellword"
 )
 
 // Source says what is restored: a snapshot, or a state of a continuous backup.
@@ -236,7 +235,7 @@ func (s Source) Prepare(ctx context.Context, cluster *inventory.Cluster, o provi
 		return nil, err
 	}
 	how.File = state.File
-	how.Source = restore.Source{Place: want.Place.URL, History: state.History, Index: state.Index, ClusterID: state.Cluster, Time: state.Time, Request: request}
+	how.Source = provision.RestoreSource{Place: want.Place.URL, History: state.History, Index: state.Index, ClusterID: state.Cluster, Time: state.Time, Request: request}
 	return state, nil
 }
 

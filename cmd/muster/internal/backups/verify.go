@@ -15,11 +15,9 @@ import (
 
 	"muster/provision"
 	"muster/provision/archive"
-	"muster/provision/engine"
+	"muster/provision/base/scratch"
 	"muster/provision/hint"
 	"muster/provision/inventory"
-	"muster/provision/restore"
-	"muster/provision/scratch"
 	"muster/provision/simulated"
 	"muster/provision/snapshot"
 )
@@ -160,7 +158,7 @@ func restoreToSimulatedHost(ctx context.Context, o provision.Options, file, dir 
 		o.Reporter = withoutKeyWarnings{o.Reporter}
 	}
 	o.Accept = func(context.Context, provision.Harm) (bool, error) { return true, nil } // the simulated host has nothing to lose
-	report, err := provision.Restore(ctx, cluster, o, provision.RestoreOptions{File: file, Confirm: func(restore.Loss) (bool, error) { return true, nil }})
+	report, err := provision.Restore(ctx, cluster, o, provision.RestoreOptions{File: file, Confirm: func(provision.Loss) (bool, error) { return true, nil }})
 	if err != nil {
 		return loaded{}, fmt.Errorf("restore %s to a simulated host: %w", file, err)
 	}
@@ -172,11 +170,11 @@ func restoreToSimulatedHost(ctx context.Context, o provision.Options, file, dir 
 }
 
 // withoutKeyWarnings drops those of a simulated cluster, whose certificate directory has no saved keys.
-type withoutKeyWarnings struct{ next engine.Reporter }
+type withoutKeyWarnings struct{ next provision.Reporter }
 
 // Report implements engine.Reporter.
-func (w withoutKeyWarnings) Report(e engine.Event) {
-	if e.Kind != engine.Warning || e.Step != "encryption keys" {
+func (w withoutKeyWarnings) Report(e provision.Event) {
+	if e.Kind != provision.EventWarning || e.Step != "encryption keys" {
 		w.next.Report(e)
 	}
 }

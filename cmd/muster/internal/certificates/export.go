@@ -10,7 +10,7 @@ import (
 
 	"muster/cmd/muster/internal/usage"
 	"muster/pki"
-	"muster/provision/desired"
+	"muster/provision"
 	"muster/provision/inventory"
 )
 
@@ -20,7 +20,7 @@ func ClientFiles(ctx context.Context, cluster *inventory.Cluster, store *pki.Sto
 	if err := CheckExisting(cluster, store); err != nil {
 		return nil, err
 	}
-	spec := desired.Certificates(cluster)
+	spec := provision.CertificateSpec(cluster)
 	var pair pki.Pair
 	var err error
 	if nameless {
@@ -45,7 +45,7 @@ func ClientFiles(ctx context.Context, cluster *inventory.Cluster, store *pki.Sto
 
 // CheckExisting returns an error unless the cluster has a CA.
 func CheckExisting(cluster *inventory.Cluster, store *pki.Store) error {
-	if in, err := store.Inspect(desired.Certificates(cluster)); err != nil {
+	if in, err := store.Inspect(provision.CertificateSpec(cluster)); err != nil {
 		return err
 	} else if len(in.Bundle.CA) == 0 {
 		return usage.Error(fmt.Errorf("there are no certificates in %s yet", cluster.PKI.Dir), "run muster apply to create them, or muster certs recover to copy those of an existing cluster from its hosts")

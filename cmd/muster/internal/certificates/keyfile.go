@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 
 	"muster/pki"
+	"muster/provision/base/scratch"
 	"muster/provision/inventory"
-	"muster/provision/scratch"
 )
 
 // ClientKeyFile returns a path at which another program of this user can read the key of muster's

@@ -5,8 +5,8 @@ import (
 	"os"
 	"slices"
 
+	"muster/provision"
 	"muster/provision/inventory"
-	"muster/provision/preflight"
 )
 
 // Completion is an inventory with the internal addresses that its hosts have reported.
@@ -20,8 +20,8 @@ type Completion struct {
 
 // Complete returns the inventory that solves every problem of a failed run, or nil.
 func Complete(cluster *inventory.Cluster, failure error) *Completion {
-	var found *preflight.Error
-	if !errors.As(failure, &found) || slices.ContainsFunc(found.Problems, func(p preflight.Problem) bool { return found.Interfaces[p.Host] == "" }) {
+	var found *provision.PreflightError
+	if !errors.As(failure, &found) || slices.ContainsFunc(found.Problems, func(p provision.PreflightProblem) bool { return found.Interfaces[p.Host] == "" }) {
 		return nil
 	}
 	c := &Completion{file: cluster.File()}

@@ -10,11 +10,10 @@ import (
 	"path/filepath"
 
 	"muster/provision"
-	"muster/provision/durable"
+	"muster/provision/base/durable"
 	"muster/provision/hint"
 	"muster/provision/inventory"
 	"muster/provision/remote"
-	"muster/provision/yamledit"
 )
 
 // NewKey is the host key of a machine of a cluster.
@@ -53,7 +52,7 @@ func Pin(keys []NewKey) error {
 		switch {
 		case errors.Is(err, inventory.ErrNotListed):
 			return hint.Add(fmt.Errorf("%s is a bastion of the SSH configuration, not of the inventory", k.Host), "log in to it once with ssh")
-		case errors.Is(err, yamledit.ErrForm):
+		case errors.Is(err, inventory.ErrYAMLForm):
 			return hint.Add(err, fmt.Sprintf("write hostKey: %s under ssh: of %s", k.Fingerprint, k.Name))
 		case err != nil:
 			return err

@@ -14,7 +14,7 @@ import (
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/inventory"
-	"muster/provision/shellword"
+	"muster/templates/shellword"
 )
 
 const (

@@ -17,8 +17,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"muster/kvserver/archive"
-	"muster/kvserver/internal/objectstore"
-	"muster/kvserver/machine"
+	"muster/kvserver/internal/backup/objectstore"
+	"muster/kvserver/internal/store/machine"
 )
 
 const (

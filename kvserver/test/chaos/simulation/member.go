@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"muster/kvserver"
-	"muster/kvserver/internal/platform"
+	"muster/kvserver/internal/base/platform"
 	"muster/kvserver/sockets"
 	"muster/kvserver/test/chaos/cluster"
 	"muster/kvserver/test/chaos/disk"

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft-wal/types"
 
-	"muster/kvserver/internal/platform"
+	"muster/kvserver/internal/base/platform"
 	"muster/kvserver/test/support/testlog"
 )
 

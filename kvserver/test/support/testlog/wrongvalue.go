@@ -8,7 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"muster/kvserver/mvcc"
+	"muster/kvserver/internal/store/mvcc"
 )
 
 // PlantValue replaces a text in the values of a key by one of the same length, in the store of a stopped member.

@@ -1,3 +1,0 @@
-// Package kubetest tests partial restores beside a real kube-apiserver and controller manager.
-// make test-partial-restore runs it.
-package kubetest

@@ -1,0 +1,102 @@
+// Package gateway serves etcd's gRPC API as JSON over HTTP, under etcd's paths.
+package gateway
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"math"
+	"net"
+	"net/http"
+	"sync"
+
+	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
+	"github.com/tmc/grpc-websocket-proxy/wsproxy"
+	etcdgw "go.etcd.io/etcd/api/v3/etcdserverpb/gw"
+	electiongw "go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb/gw"
+	lockgw "go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb/gw"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/test/bufconn"
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"muster/kvserver/internal/base/budget"
+)
+
+// pipeBytes is the buffer of the way to the gRPC server, in each direction.
+const pipeBytes = 64 * 1024
+
+// Gateway translates between JSON and a gRPC server in the same process. Requests
+// through it have no client certificate, so that no client is authenticated by the
+// certificate of the gateway. A token in the Authorization header is passed on.
+type Gateway struct {
+	handler http.Handler
+	pipe    *bufconn.Listener
+	close   func() error
+	// Responses counts large responses, unless it is nil. Set it before the first request.
+	Responses *budget.Budget
+}
+
+// New returns a gateway to whatever gRPC server is served on Listener.
+func New(logger *slog.Logger) (*Gateway, error) {
+	pipe := bufconn.Listen(pipeBytes)
+	conn, err := grpc.NewClient("passthrough:gateway",
+		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return pipe.DialContext(ctx) }),
+		grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)),
+	)
+	if err != nil {
+		return nil, fmt.Errorf("connect the gRPC gateway: %w", err)
+	}
+	// The form of the JSON is etcd's: names as in the .proto files, nothing for
+	// a zero, unknown fields are passed over.
+	mux := runtime.NewServeMux(runtime.WithForwardResponseOption(charge), runtime.WithMarshalerOption(runtime.MIMEWildcard, &runtime.HTTPBodyMarshaler{
+		Marshaler: &runtime.JSONPb{
+			MarshalOptions:   protojson.MarshalOptions{UseProtoNames: true},
+			UnmarshalOptions: protojson.UnmarshalOptions{DiscardUnknown: true},
+		},
+	}))
+	for _, register := range []func(context.Context, *runtime.ServeMux, *grpc.ClientConn) error{
+		etcdgw.RegisterKVHandler,
+		etcdgw.RegisterWatchHandler,
+		etcdgw.RegisterLeaseHandler,
+		etcdgw.RegisterClusterHandler,
+		etcdgw.RegisterMaintenanceHandler,
+		etcdgw.RegisterAuthHandler,
+		lockgw.RegisterLockHandler,
+		electiongw.RegisterElectionHandler,
+	} {
+		if err := register(context.Background(), mux, conn); err != nil {
+			_ = conn.Close()
+			return nil, fmt.Errorf("register the gRPC gateway: %w", err)
+		}
+	}
+	g := &Gateway{pipe: pipe, close: sync.OnceValue(conn.Close)}
+	g.handler = wsproxy.WebsocketProxy(g.budgeted(mux),
+		// A websocket begins with GET, every method of etcd's is a POST.
+		wsproxy.WithRequestMutator(func(_, outgoing *http.Request) *http.Request {
+			outgoing.Method = http.MethodPost
+			return outgoing
+		}),
+		wsproxy.WithMaxRespBodyBufferSize(math.MaxInt32),
+		wsproxy.WithLogger(socketLog{logger}),
+	)
+	return g, nil
+}
+
+// Listener is where the gRPC server has to be served.
+func (g *Gateway) Listener() net.Listener { return g.pipe }
+
+// ServeHTTP implements http.Handler for the paths below /v3/.
+func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) { g.handler.ServeHTTP(w, r) }
+
+// Close ends the requests under way. It may be called again.
+func (g *Gateway) Close() error { return g.close() }
+
+// socketLog is the log of the websockets. Their debug lines contain client data,
+// including passwords, and are dropped.
+type socketLog struct{ logger *slog.Logger }
+
+func (l socketLog) Warnln(words ...any) { l.logger.Warn("gRPC gateway: " + fmt.Sprint(words...)) }
+
+func (l socketLog) Debugln(...any) {}

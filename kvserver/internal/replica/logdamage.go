@@ -1,0 +1,56 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+
+	"muster/kvserver/hint"
+	"muster/kvserver/internal/replica/internal/raftlog"
+	"muster/kvserver/internal/replica/internal/snapshotstore"
+)
+
+// reopenLog opens the log, and finds damage in the entries that the database has and raft would read.
+func (r *Replica) reopenLog(dir string, had uint64) error {
+	if err := r.convertLog(dir, had); err != nil {
+		return err
+	}
+	log, err := raftlog.Reopen(dir, r.config.files, had, hashicorpLogger("log", r.logger), r.failWrite)
+	if err != nil {
+		return err
+	}
+	applied, _ := r.machine.Applied()
+	if err := log.CheckSealed(r.snapshots.Index(), max(applied, r.snapshots.Index())); err != nil {
+		return errors.Join(err, log.Close())
+	}
+	r.log = log
+	return nil
+}
+
+// dropCoveredDamage removes damaged entries from a log that is not open, if the database has all of them.
+// Otherwise it returns the damage, and the log stays as it is.
+func (r *Replica) dropCoveredDamage(dir string, damage error) error {
+	if err := r.snapshots.Finish(); err != nil && !errors.Is(err, snapshotstore.ErrDiscarded) {
+		return err
+	}
+	covered := r.snapshots.Covered()
+	usable, err := raftlog.FindUsable(dir, r.config.files, covered)
+	if err != nil {
+		return errors.Join(damage, err)
+	}
+	if usable.Lost && len(r.machine.Members()) == 1 { // no other member can replace it
+		return hint.Add(damage, "run `muster recover`, or save what is whole with `musterd salvage %s FILE` and restore that file", r.config.Dir)
+	}
+	if usable.Lost {
+		return damage
+	}
+	// The hint of the error would tell the operator to replace a member that has repaired itself.
+	r.logger.Warn("removing damaged entries from the raft log; the database has all of them",
+		"cause", damage.Error(), "applied", covered, "hint", "check the disk")
+	if err := r.snapshots.RecordCovered(); err != nil { // raft reads every entry behind the snapshot
+		return err
+	}
+	if err := usable.Rebuild(hashicorpLogger("log", r.logger)); err != nil {
+		return fmt.Errorf("remove damaged entries from the raft log: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,92 @@
+package converge
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"muster/provision/internal/engine"
+	"muster/provision/internal/host/desired"
+	"muster/provision/internal/step/preflight"
+	"muster/provision/remote"
+	"muster/templates/shellword"
+)
+
+// backupDirScript asks the kernel whether the user $2 may write to $1. A user that does not exist yet may get any
+// free ID, so then only a directory of root gives an answer. It prints the local users, and then the answer if that is no.
+const backupDirScript = `setpriv --reuid=0 true 2>/dev/null || exit 0
+cut -d: -f1,3 /etc/passwd
+owner=$(timeout 10 stat -L -c %u:%g -- "$1" 2>&1)
+case $owner in *"No such file"*) echo missing; exit ;; esac
+as="--reuid=$2 --regid=$3 --init-groups"
+getent passwd "$2" >/dev/null || { [ "$owner" = 0:0 ] || exit 0; as="--reuid=65534 --regid=65534 --clear-groups"; }
+timeout 10 setpriv $as sh -c '[ -w "$1" ] || echo denied' muster "$1" 2>/dev/null
+true`
+
+// checkBackupDir refuses to create a cluster whose members could not write their continuous backup.
+func (s surveyor) checkBackupDir(ctx context.Context) error {
+	backup := s.Cluster.Backup
+	if backup == nil || !path.IsAbs(backup.To) || slices.ContainsFunc(s.Hosts, hasBegun) || len(s.Roster.Members) > 0 {
+		return nil
+	}
+	answers := make([][]string, len(s.Hosts))
+	if err := s.On(s.Hosts, func(h *engine.Host) error {
+		a := h.Want.Account
+		result, err := h.Remote.Run(ctx, remote.Command{Label: "check the directory of the backup", Script: backupDirScript, Args: []string{backup.To, a.User, a.Group}})
+		answers[slices.Index(s.Hosts, h)] = strings.Fields(result.Stdout)
+		return err
+	}); err != nil {
+		return err
+	}
+	found := &preflight.Error{}
+	user := s.Hosts[0].Want.Account.User
+	ids, free := userIDs(slices.Concat(answers...), user)
+	for i, h := range s.Hosts {
+		switch {
+		case slices.Contains(answers[i], "missing"):
+			found.Add(h.Name, "the directory of the continuous backup does not exist: "+backup.To, "create it on a file system that all hosts mount, or correct backup.to")
+		case !slices.Contains(answers[i], "denied"):
+		case len(ids) > 1:
+			found.Add(h.Name, fmt.Sprintf("the user %s may not write the continuous backup to %s, and has different IDs on the hosts: %s", user, backup.To, strings.Join(ids, ", ")),
+				fmt.Sprintf("give that user the same ID on all hosts (%s is free), and make it the owner of the directory", free))
+		default:
+			found.Add(h.Name, fmt.Sprintf("the user %s may not write the continuous backup to %s", user, backup.To),
+				"allow it; if only this cluster uses that directory: "+giveDirectory(h, backup.To, append(ids, free)[0]))
+		}
+	}
+	return found.OrNil()
+}
+
+// userIDs takes NAME:ID of the users of all hosts. It returns the IDs of one user, and the ID of a system user that is free everywhere.
+func userIDs(entries []string, user string) (ids []string, free string) {
+	taken := map[string]bool{}
+	for _, entry := range entries {
+		name, id, _ := strings.Cut(entry, ":")
+		taken[id] = true
+		if name == user && !slices.Contains(ids, id) {
+			ids = append(ids, id)
+		}
+	}
+	id := 999
+	for taken[strconv.Itoa(id)] {
+		id--
+	}
+	return ids, strconv.Itoa(id)
+}
+
+// giveDirectory returns a command that makes the user of the member the owner, and creates that user as apply would.
+func giveDirectory(h *engine.Host, dir, id string) string {
+	a := h.Want.Account
+	command := []string{"chown", a.User, dir}
+	if !h.Facts.HasUser {
+		group := "-U"
+		if h.Facts.HasGroup {
+			group = "-g " + a.Group
+		}
+		command = []string{"sh", "-c", fmt.Sprintf("useradd -rM -u %s %s -d %s -s %s -c %q %s && %s", id, group, shellword.Join(a.Home), a.Shell, desired.AccountComment, a.User, shellword.Join(command...))}
+	}
+	return shellword.Join(append([]string{"muster", "exec", h.Name, "--"}, command...)...)
+}

@@ -1,0 +1,41 @@
+package converge
+
+import (
+	"path"
+	"slices"
+
+	"muster/provision/internal/collector"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/workstation"
+)
+
+// Copy describes a cluster that was restored beside its running original.
+type Copy struct {
+	Is bool
+	// Spares is the backup place of the original; empty if it has none.
+	Spares string
+	// Decided is set by a restore, whose result the records of the hosts do not show yet.
+	Decided bool
+}
+
+// FindCopy sets Copy from the records of the hosts.
+func (s *State) FindCopy() {
+	if s.Copy.Decided {
+		return
+	}
+	recorded := s.Only(func(h *engine.Host) bool { return h.Facts.Record.CA != "" })
+	if len(recorded) == 0 {
+		s.Copy = Copy{Is: workstation.IsSeparate(s.Cluster), Spares: collector.SparedPlace(s.Cluster)}
+		return
+	}
+	s.Copy = Copy{}
+	if !slices.ContainsFunc(recorded, func(h *engine.Host) bool { return !h.Facts.Record.Copy }) {
+		s.Copy = Copy{Is: true, Spares: recorded[0].Facts.Record.Spares}
+	}
+}
+
+// SparesPlace reports whether the backup place of the inventory belongs to the original of this cluster.
+func (s *State) SparesPlace() bool {
+	b := s.Cluster.Backup
+	return b != nil && b.To != "" && path.Clean(b.To) == path.Clean(s.Copy.Spares)
+}

@@ -1,0 +1,33 @@
+package converge
+
+import (
+	"cmp"
+	"context"
+
+	"muster/provision/internal/engine"
+	"muster/provision/internal/step/kube"
+	"muster/provision/internal/step/preflight"
+)
+
+// NewData is the snapshot that a restore gives some hosts. It is zero for a command that keeps the data.
+type NewData struct {
+	Hosts []*engine.Host
+	// Builds reports that a musterd of this release builds the new data on them.
+	Builds bool
+	// Size is that of the file. InUse reads it for the bytes that count for the quota of an etcd, or else of a musterd.
+	Size  int64
+	InUse func(ctx context.Context, ofEtcd bool) (int64, error)
+}
+
+// CheckOutcome judges the cluster that apply, a move or a restore will produce, and refuses before the first change.
+// It comes after FindPrograms, because it depends on the server that each host gets.
+func (s *State) CheckOutcome(ctx context.Context, data NewData) error {
+	if err := kube.CheckRequests(ctx, s.Run); err != nil {
+		return err
+	}
+	found := &preflight.Error{}
+	s.surveyor().checkJoining(ctx, found)
+	s.surveyor().checkRestoredQuota(ctx, found, data)
+	s.surveyor().checkWayBack(ctx, found, data)
+	return cmp.Or(ctx.Err(), found.OrNil())
+}

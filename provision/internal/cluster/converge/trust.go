@@ -1,0 +1,63 @@
+package converge
+
+import (
+	"crypto/x509"
+	"path"
+	"slices"
+
+	"github.com/cloudflare/cfssl/helpers"
+
+	"muster/pki"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/host/desired"
+)
+
+// InstalledCAs returns the CAs that some host trusts, in PEM.
+func (s *State) InstalledCAs() (bundle []byte) {
+	file := path.Join(desired.PKIDir(s.Cluster), "ca.crt")
+	for _, h := range s.Hosts {
+		if text := h.Facts.Files[file].Text; text != "" {
+			bundle = append(bundle, text+"\n"...)
+		}
+	}
+	return bundle
+}
+
+// WarnOfTrust names the CAs that an operation without a plan adds to those of the hosts, or removes.
+// The expected ones, in PEM, are left out.
+func (s *State) WarnOfTrust(expected ...[]byte) {
+	installed, wanted := s.InstalledCAs(), s.PKI.Trusted()
+	if installed == nil || wanted == nil {
+		return
+	}
+	for _, ca := range pki.NameCAs(wanted, append(expected, installed)...) {
+		s.Report(engine.Warning, "certificates", "", "ca.crt has the CA "+ca+", whose certificates gain access")
+	}
+	for _, ca := range pki.NameCAs(installed, append(expected, wanted)...) {
+		s.Report(engine.Warning, "certificates", "", "ca.crt no longer has the CA "+ca+", whose certificates lose access")
+	}
+}
+
+// acceptsNewPeers reports whether a member with its installed files and the new members trust each other. They do
+// in every phase of a replacement of the CA.
+func (s roller) acceptsNewPeers(h *engine.Host) bool {
+	installed := func(name string) []byte {
+		return []byte(h.Facts.Files[path.Join(desired.PKIDir(s.Cluster), name)].Text)
+	}
+	isRefused := func(peer *engine.Host) bool {
+		return peer.Role.New() && !isSignedBy(s.Bundle.Hosts[peer.Name].Peer.Cert, installed("ca.crt"))
+	}
+	return isSignedBy(installed("peer.crt"), s.Bundle.CA) && !slices.ContainsFunc(s.Hosts, isRefused)
+}
+
+func isSignedBy(chain, cas []byte) bool {
+	certs, err := helpers.ParseCertificatesPEM(chain)
+	if err != nil || len(certs) == 0 {
+		return false
+	}
+	options := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool()}
+	options.Roots.AppendCertsFromPEM(cas)
+	options.Intermediates.AppendCertsFromPEM(chain)
+	_, err = certs[0].Verify(options)
+	return err == nil
+}

@@ -1,0 +1,54 @@
+package converge
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"muster/provision/internal/engine"
+	"muster/provision/internal/host/supervisor"
+	"muster/provision/remote"
+)
+
+// The names of the programs on a host.
+const (
+	ServerProgram = "musterd"
+	ClientProgram = "musterctl"
+)
+
+// ProgramPath returns where a program is on the host.
+func ProgramPath(h *engine.Host, program string) string {
+	for _, b := range h.Want.Binaries {
+		if b.Program == program {
+			return b.Path
+		}
+	}
+	return program
+}
+
+// EtcdVersion asks the server that is installed for its version. It is empty for
+// musterd, which creates a cluster from a snapshot by itself.
+func EtcdVersion(ctx context.Context, h *engine.Host) (string, error) {
+	return etcdVersionBy(ctx, h, AskVersion(h))
+}
+
+func etcdVersionBy(ctx context.Context, h *engine.Host, ask remote.Command) (string, error) {
+	result, err := h.Remote.Run(ctx, ask)
+	if err != nil || strings.Contains(result.Stdout, "musterd Version:") {
+		return "", err
+	}
+	_, text, _ := strings.Cut(result.Stdout, "etcd Version: ")
+	if fields := strings.Fields(text); len(fields) > 0 {
+		return fields[0], nil
+	}
+	return "", fmt.Errorf("%s: the output of the server does not contain its version: %q", h.Name, result.Stdout)
+}
+
+// AskVersion runs the installed server for its version.
+func AskVersion(h *engine.Host) remote.Command {
+	c := remote.Command{Label: "read the version of the server", Script: `"$1" --version`, Args: []string{ProgramPath(h, ServerProgram)}}
+	if h.Unit().IsPod() {
+		c.Functions, c.Script, c.Args = supervisor.ImageFunctions, `image_run "$1" etcd --version`, []string{h.Want.Image}
+	}
+	return c
+}

@@ -1,0 +1,178 @@
+// Package inspect connects an operation with package evidence. It supplies the facts of the hosts and
+// the tools, and takes the result over into the state of the operation and into the ledger.
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"muster/pki"
+	"muster/provision/archive"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/datasource"
+	"muster/provision/internal/collector"
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/step/kube"
+	"muster/provision/internal/step/preflight"
+)
+
+// Options say how much is observed.
+type Options struct {
+	// Unreachable says, in the order of the hosts, why one is not connected. It may be nil.
+	Unreachable []error
+	// Looked says that the facts of the connected hosts are known.
+	Looked bool
+	// Compare is collector.Options.Thorough, with the hashes unless NoHashes is set.
+	Compare, NoHashes bool
+	// EtcdPrefix is as in keyusage.Options.
+	EtcdPrefix string
+	// Tools, unless nil, has the data directories and the backup store read in any case, for an
+	// operation that rebuilds the cluster. That operation tidies up after the tools.
+	Tools *datasource.Reader
+	// Undecided never reads them.
+	Undecided bool
+	// APIServers also reads the kube-apiservers.
+	APIServers bool
+	// NewKubernetes accepts the Kubernetes that the cluster has now.
+	NewKubernetes bool
+	// Fitness also examines the hosts as apply does, for a command that has no preflight.
+	Fitness bool
+}
+
+// Run observes the hosts of an operation, including those that it leaves out, and sets s.Seen.
+func Run(ctx context.Context, s *converge.State, o Options) *collector.Result {
+	hosts := slices.Concat(s.Hosts, s.Absent)
+	failed := make([]error, len(hosts))
+	copy(failed, o.Unreachable)
+	var all sync.WaitGroup
+	for i, h := range hosts {
+		if failed[i] == nil && h.Remote != nil && !o.Looked {
+			all.Go(func() { failed[i] = converge.Glance(ctx, h) })
+		}
+	}
+	all.Wait()
+	s.FindCopy()
+	owner := collector.TargetOf(s.Run).Owner()
+	for _, h := range s.Hosts {
+		h.MarkRecord(owner.Record(collector.TargetHost(h)))
+	}
+	if o.Fitness && s.SparesPlace() { // a copy lacks the files for the continuous backup
+		if err := s.UpdateWant(); err != nil {
+			s.Log.Debug("determine the files of a copy", "error", err)
+		}
+	}
+	cluster := collector.TargetOf(s.Run)
+	for i, err := range failed {
+		if err != nil {
+			cluster.Hosts[i].Remote, cluster.Hosts[i].Err = nil, err
+		}
+	}
+	if o.Fitness {
+		examine(s, cluster)
+	}
+	if o.APIServers {
+		cluster.Callers = Callers(s.Run)
+	}
+	own := &datasource.Reader{Unlocked: true}
+	defer own.TidyAll(ctx, s.Run)
+	seen, serving := collector.Read(ctx, cluster, o.forEvidence(s, own))
+	for i, h := range hosts {
+		h.Serving = serving[i]
+	}
+	s.Log.Debug("read the cluster", "evidence", seen.Evidence)
+	s.Seen = seen
+	return seen
+}
+
+// examine notes why apply would refuse each host that was read. The diagnosis has its own rules on clocks, space and data.
+func examine(s *converge.State, cluster collector.Target) {
+	read := map[string]*collector.Host{}
+	for i, h := range cluster.Hosts {
+		if h.Remote != nil {
+			read[h.Name] = &cluster.Hosts[i]
+		}
+	}
+	found, err := preflight.Examiner{Run: s.Run, Store: s.PKI}.Examine(s.Only(func(h *engine.Host) bool { return read[h.Name] != nil }),
+		preflight.Privilege, preflight.Machine, preflight.Name, preflight.AsRoot(preflight.Pod, preflight.Ports))
+	if err != nil { // only the CA can be unreadable, which has a finding
+		s.Log.Debug("examine the hosts", "error", err)
+		return
+	}
+	for _, p := range found.Problems {
+		read[p.Host].Unfit = append(read[p.Host].Unfit, diagnosis.Finding{Where: p.Host, Code: diagnosis.Code(p.Code), What: p.Text, Remedy: p.Hint})
+	}
+}
+
+func (o Options) forEvidence(s *converge.State, own *datasource.Reader) collector.Options {
+	read := collector.Options{
+		PKI: s.PKI, IsCopy: s.Copy.Is, Spared: s.SparesPlace(), Thorough: o.Compare, Hashes: o.Compare && !o.NoHashes, EtcdPrefix: o.EtcdPrefix,
+		Inspects: o.APIServers, NewKubernetes: o.NewKubernetes,
+		Rebuilding: o.Tools != nil, Salvaging: diagnosis.Verb(s.Operation) == diagnosis.Recover,
+		Note: func(text string) { s.Report(engine.Note, "compare keys", "", text) },
+	}
+	if err := preflight.Outdated(s.Run, s.PKI); errors.Is(err, pki.ErrOutdated) {
+		read.Outdated = err
+	}
+	if !o.Undecided {
+		read.Tools = tools{s, cmp.Or(o.Tools, own)}
+	}
+	return read
+}
+
+// tools implements collector.Tools.
+type tools struct {
+	s      *converge.State
+	reader *datasource.Reader
+}
+
+func (t tools) Spans(ctx context.Context) ([]archive.Span, error) {
+	return datasource.Spans(ctx, t.s, t.reader)
+}
+
+// inspectTimeout allows for a large store. The upload of musterd does not count.
+const inspectTimeout = 10 * time.Minute
+
+func (t tools) Inspect(ctx context.Context, name string) (collector.Data, error) {
+	hosts := slices.Concat(t.s.Hosts, t.s.Absent)
+	h := hosts[slices.IndexFunc(hosts, func(h *engine.Host) bool { return h.Name == name })]
+	ctx, cancel := h.WhileProgressing(ctx, inspectTimeout)
+	defer cancel()
+	found, err := t.reader.Inspect(ctx, t.s, h)
+	if errors.Is(err, datasource.ErrUnreadable) {
+		return collector.Data{Unusable: err.Error()}, nil
+	}
+	return collector.Data{Found: found}, err
+}
+
+// CheckHosts refuses to rebuild a cluster on hosts that belong to another one, or with an inventory
+// that is older than the cluster.
+func CheckHosts(s *converge.State, r *collector.Result) error {
+	found, err := preflight.Examiner{Run: s.Run, Store: s.PKI}.Examine(s.Hosts, preflight.AsRoot(preflight.Mounted, preflight.OwnData, preflight.Record, preflight.StoreKeys))
+	if err != nil {
+		return err
+	}
+	if f, blocks := r.Findings.With(diagnosis.MembersDiffer).Blocking(); blocks {
+		found.AddFinding(f)
+	}
+	return found.OrNil()
+}
+
+// Callers returns the machines of a run on which a kube-apiserver is expected.
+func Callers(r *engine.Run) (callers []collector.Caller) {
+	for _, h := range kube.Machines(r) {
+		callers = append(callers, kube.Caller(r, h))
+	}
+	return callers
+}
+
+// Founders reads what shows whether the members of some hosts have ever had a leader.
+func Founders(ctx context.Context, s *converge.State, names []string) diagnosis.Observation {
+	reader := &datasource.Reader{Unlocked: true}
+	defer reader.TidyAll(ctx, s.Run)
+	return collector.ReadFounders(ctx, s.Cluster, names, tools{s, reader})
+}

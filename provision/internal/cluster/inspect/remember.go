@@ -1,0 +1,97 @@
+package inspect
+
+import (
+	"context"
+	"strconv"
+	"time"
+
+	"muster/kvserver/report"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/collector"
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/workstation"
+)
+
+// Remember notes in the ledger how far a cluster has come, so that a later command notices if all
+// members are set back. It keeps the older state while a finding depends on it.
+func Remember(s *converge.State, r *collector.Result) {
+	if r.Evidence.Ledger.State == collector.Failed || len(r.Findings.Having(diagnosis.KeepsLedger)) > 0 {
+		return
+	}
+	best := -1
+	for i, h := range r.Hosts {
+		if m := h.Member; m.Serves && m.ClusterID != "" && m.ClusterID == h.ClusterID && m.Revision > 0 && (best < 0 || diagnosis.ByEvidence(m, r.Hosts[best].Member) > 0) {
+			best = i
+		}
+	}
+	if best >= 0 {
+		told := r.Evidence.Hosts[best].History.Value
+		told.Revision = r.Hosts[best].Member.Revision
+		remember(s, r.Hosts[best].ClusterID, told)
+		RememberKubernetes(s, r)
+	}
+}
+
+// RememberKubernetes notes which Kubernetes a cluster holds, unless the ledger has one that is lost. The result may be nil.
+func RememberKubernetes(s *converge.State, r *collector.Result) {
+	if r == nil || r.Evidence.Held.State != collector.Present {
+		return
+	}
+	held := r.Evidence.Held.Value
+	lost := held.Known.Created != 0 && !held.Known.Is(held.Kubernetes)
+	nothingNew := held.Created == 0 && r.Evidence.Ledger.Value.Kubernetes.Created == 0
+	if lost || nothingNew {
+		return
+	}
+	s.Note(func(e *workstation.Ledger) {
+		if e.ClusterID == held.ClusterID {
+			e.Kubernetes = workstation.Kubernetes(held.Kubernetes)
+		}
+	})
+}
+
+// RememberVerified is Remember for a cluster that an operation has just verified. Members that
+// it has started could not be compared with the ledger before. If they seem to lack writes, or do not
+// answer, it keeps the ledger and returns true.
+func RememberVerified(ctx context.Context, s *converge.State) (doubtful bool) {
+	h := s.Hosts[0]
+	known, history := collector.ReadLedger(s.Cluster).Value, collector.ReadHistory(ctx, collector.TargetHost(h))
+	told := history.Value
+	clusterID := strconv.FormatUint(s.Roster.Views[h.Name].ClusterID, 16)
+	if history.State != collector.Present {
+		return history.State == collector.Failed || known.Ended(clusterID)
+	}
+	relation, _ := report.Compare(report.End(clusterID, told.Lineage), report.At(known.ClusterID, known.Lineage))
+	if known.History == told.History && (relation == report.Behind || relation == report.Forked) {
+		return true
+	}
+	return !remember(s, clusterID, told)
+}
+
+func remember(s *converge.State, clusterID string, told report.History) (current bool) {
+	lineage, _ := told.Lineage.MarshalText() // it never fails
+	hasLineage := len(told.Lineage.Terms) > 0
+	current = true // also if the ledger cannot be opened
+	s.Note(func(e *workstation.Ledger) {
+		if current = e.SawOn(collector.TargetOf(s.Run).Records(), clusterID, told.Revision); !current {
+			return
+		}
+		if e.Lineage != "" && hasLineage && e.History != told.History { // created again, with the same cluster ID
+			members := e.Members
+			e.End()
+			e.Saw(clusterID, told.Revision, time.Now())
+			e.Members = members
+		}
+		if hasLineage {
+			e.History, e.Lineage = told.History, string(lineage)
+		}
+	})
+	return current
+}
+
+// Forget notes that the operator has given up the data of the cluster. A ledger that cannot be read stays as it is.
+func Forget(s *converge.State) {
+	if collector.ReadLedger(s.Cluster).Value.ClusterID != "" {
+		workstation.NoteInLedger(s.Cluster, s.Log, (*workstation.Ledger).Delete)
+	}
+}

@@ -1,0 +1,81 @@
+package collector
+
+import (
+	"context"
+	_ "embed"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"muster/provision/internal/diagnosis"
+	"muster/provision/remote"
+)
+
+// backupDirScript prints which of the objects $3... the directory $2 has. Without them it prints the type of the file
+// system, and the newest object. It repeats that as the user $1, because a file server may give root no rights.
+//
+//go:embed scripts/backupdir.sh
+var backupDirScript string
+
+var (
+	listedObject = regexp.MustCompile(`(?m)^object (.+)$`)
+	// networkType has the names that stat gives to file systems which several machines can mount.
+	networkType = regexp.MustCompile(`(?m)^type (nfs|smb|cifs|ceph|fuse|gfs|ocfs2|lustre|gpfs|v9fs|afs)`)
+)
+
+func (h *Host) lookAtBackupDir(ctx context.Context, dir string, objects ...string) (output string, found []string, err error) {
+	output, err = h.run(ctx, remote.Command{
+		Label: "look at " + dir, Script: backupDirScript, Args: append([]string{h.Want.Account.User, dir}, objects...),
+	})
+	for _, line := range listedObject.FindAllStringSubmatch(output, -1) {
+		found = append(found, line[1])
+	}
+	return output, found, err
+}
+
+// readBackupDirs has each host name its newest object, and then look for those of the others. That writes nothing, and a
+// file server answers for a name that is new to the host, whereas the host may have cached a list.
+func (c *reader) readBackupDirs(ctx context.Context) {
+	dir := c.Setup.BackupTo
+	if !path.IsAbs(dir) || c.Setup.Spared || len(c.hosts) < 2 {
+		return
+	}
+	c.each(func(h *Host, to *OfHost) {
+		// The inventory may be ahead of the unit, except at the end of an operation.
+		usesDir := !c.o.Inspects || to.Sent.State == Present || strings.Contains(h.Facts.Files[h.unit().Path].Text, dir)
+		if h.Remote == nil || !usesDir || needRoot(h.Remote) != nil {
+			return
+		}
+		output, newest, err := h.lookAtBackupDir(ctx, dir)
+		to.BackupDir = readingOf(diagnosis.BackupDir{Network: networkType.MatchString(output), Newest: strings.Join(newest, "")}, err)
+	})
+	var objects []string
+	for _, h := range c.Hosts {
+		if newest := h.BackupDir.Value.Newest; newest != "" && !slices.Contains(objects, newest) {
+			objects = append(objects, newest)
+		}
+	}
+	c.each(func(h *Host, to *OfHost) {
+		seen := to.BackupDir.Value
+		if to.BackupDir.State != Present || len(objects) == 0 {
+			return
+		}
+		var err error
+		if seen.Has = objects; !slices.Equal(objects, []string{seen.Newest}) {
+			_, seen.Has, err = h.lookAtBackupDir(ctx, dir, objects...)
+		}
+		to.BackupDir = readingOf(seen, err)
+	})
+}
+
+// ReadBackupDirs reads only what diagnosis.OfBackupDirs needs, after an operation that has installed the units.
+func ReadBackupDirs(ctx context.Context, s Target) diagnosis.Observation {
+	c := newReader(s)
+	c.Setup.BackupTo, c.Setup.Periodic = s.Cluster.Backup.To, s.Cluster.SendsSnapshots()
+	c.each(func(h *Host, to *OfHost) {
+		to.Facts = readingOf(diagnosis.Host{Restart: restartCommand(h.unit().Name, "")}, nil)
+	})
+	c.readBackupDirs(ctx)
+	return c.observe().Observation
+}

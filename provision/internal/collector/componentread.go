@@ -1,0 +1,170 @@
+package collector
+
+import (
+	"cmp"
+	"context"
+	_ "embed"
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"muster/provision/internal/host/desired"
+	"muster/provision/remote"
+)
+
+// componentsLimit ends the wait for a machine whose disk hangs.
+const componentsLimit = 20 * time.Second
+
+// printFile omits a key that is in the same file as a certificate.
+//
+//go:embed scripts/printfile.sh
+var printFile string
+
+// componentsScript lists the processes, and the static pods that the kubelet has started before. The kernel
+// cuts the name of a process at 15 characters.
+//
+//go:embed scripts/components.sh
+var componentsScript string
+
+// ControlPlaneMachine is the control plane of one machine.
+type ControlPlaneMachine struct {
+	// Processes are those that count; see Process.Counts.
+	Processes []Component
+	// Counted are their IDs, also after ControlPlane.Read has dropped the processes of other clusters.
+	Counted []string
+	// InEngine are those in containers of Docker or another engine. They are only to be named.
+	InEngine []Component
+	// Delivered is the client certificate at the path that muster manages.
+	Delivered ComponentFile
+}
+
+// ReadComponents needs root.
+func ReadComponents(ctx context.Context, host *remote.Host) (m ControlPlaneMachine, err error) {
+	limit := host.Limit(componentsLimit)
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("no answer within %v", limit))
+	defer cancel()
+	m.Delivered.Path = desired.KubernetesCert
+	parts, err := readParts(ctx, host, remote.Command{Label: "list the processes of Kubernetes", Functions: printFile, Script: componentsScript, Args: []string{m.Delivered.Path}})
+	if err != nil {
+		return m, err
+	}
+	for _, process := range processesIn(parts) {
+		switch p, ok := componentOf(process); {
+		case ok && process.Counts:
+			m.Processes, m.Counted = append(m.Processes, p), append(m.Counted, p.PID)
+		case ok:
+			m.InEngine = append(m.InEngine, p)
+		}
+	}
+	for _, part := range parts {
+		switch {
+		case part.name == "file":
+			m.Delivered.fill(part.text)
+		case part.name == "pod" && !slices.ContainsFunc(m.Processes, func(p Component) bool { return p.Name == part.text }):
+			m.Processes = append(m.Processes, Component{Name: part.text, Pod: true})
+		}
+	}
+	return m, readFiles(ctx, host, m.Processes)
+}
+
+func (f *ComponentFile) fill(record string) {
+	changed, text, _ := strings.Cut(record, "\n")
+	if seconds, err := strconv.ParseInt(changed, 10, 64); err == nil {
+		f.Text, f.Changed = text, time.Unix(seconds, 0)
+	}
+}
+
+// componentOf returns false for another program with a similar name. A process in another network
+// namespace belongs to a nested cluster.
+func componentOf(process Process) (p Component, ok bool) {
+	p = Component{
+		Name: path.Base(process.Command), PID: process.PID, Started: process.Started,
+		Pod: process.Pod != "", PodUID: process.Pod, Unit: process.Unit, args: process.Arguments,
+	}
+	if p.Name == APIServer {
+		p.CA.Path, p.Client.Path, p.Serving.Path = p.Flag("etcd-cafile"), p.Flag("etcd-certfile"), p.Flag("tls-cert-file")
+	}
+	return p, process.HostNetwork && !p.Started.IsZero() && slices.Contains([]string{APIServer, ControllerManager, Scheduler}, p.Name)
+}
+
+// filesScript prints the first $1 files, and names those of the others that do not exist. All files of a process
+// that has ended seem to be missing, so it looks for the process afterwards.
+//
+//go:embed scripts/files.sh
+var filesScript string
+
+// readFiles reads the files as the processes see them, which may be in containers.
+func readFiles(ctx context.Context, host *remote.Host, all []Component) error {
+	var files []*ComponentFile
+	var paths, needed []string
+	for i, p := range all {
+		for _, f := range []*ComponentFile{&all[i].CA, &all[i].Client, &all[i].Serving} {
+			if f.Path != "" {
+				files, paths = append(files, f), append(paths, p.sees(f.Path))
+			}
+		}
+		for _, file := range p.storeFiles() {
+			needed = append(needed, p.sees(file))
+		}
+	}
+	if len(files) == 0 {
+		return nil
+	}
+	parts, err := readParts(ctx, host, remote.Command{
+		Label: "read the certificates of the kube-apiserver", Functions: printFile, Script: filesScript,
+		Args: slices.Concat([]string{strconv.Itoa(len(paths))}, paths, needed),
+	})
+	for i, part := range parts[:min(len(parts), len(files))] {
+		files[i].fill(part.text)
+	}
+	for i, p := range all {
+		for _, file := range p.storeFiles() {
+			if slices.Contains(parts, part{"missing", p.sees(file)}) {
+				all[i].Missing = cmp.Or(all[i].Missing, file)
+			}
+		}
+	}
+	return err
+}
+
+// storeFiles returns the files without which a kube-apiserver cannot connect to the members again. Of a pod it
+// returns only those that muster delivers: another path can have a link that leads nowhere outside the container.
+func (p Component) storeFiles() []string {
+	delivered := []string{desired.KubernetesCA, desired.KubernetesCert, desired.KubernetesKey}
+	return slices.DeleteFunc([]string{p.CA.Path, p.Client.Path, p.Flag("etcd-keyfile")}, func(file string) bool {
+		return file == "" || p.Pod && !slices.Contains(delivered, file)
+	})
+}
+
+// sees returns the path at which root finds a file of the process.
+func (p Component) sees(file string) string {
+	if path.IsAbs(file) {
+		return "/proc/" + p.PID + "/root" + file
+	}
+	return "/proc/" + p.PID + "/cwd/" + file
+}
+
+// wholeScript prints the files, and fails if one of the processes has ended: its files would seem to be missing.
+const wholeScript = `for file in "$@"; do
+	part file
+	[ ! -f "$file" ] || cat "$file" || exit
+	process=${file#/proc/}
+	[ -e "/proc/${process%%/*}/comm" ] || exit
+done`
+
+// readWhole returns the content of files that can have secrets. The paths are those of Component.sees.
+func readWhole(ctx context.Context, host *remote.Host, label string, paths ...string) (contents []string, err error) {
+	ctx, cancel := within(ctx, host.Limit(componentsLimit))
+	defer cancel()
+	parts, err := readParts(ctx, host, remote.Command{Label: label, Script: wholeScript, Args: paths})
+	for _, p := range parts {
+		contents = append(contents, p.text)
+	}
+	if err == nil && len(contents) != len(paths) {
+		err = fmt.Errorf("%s: %s: the output is incomplete", host.Name(), label)
+	}
+	return contents, err
+}

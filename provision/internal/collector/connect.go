@@ -1,0 +1,113 @@
+package collector
+
+import (
+	"context"
+	_ "embed"
+	"net"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"muster/provision/internal/diagnosis"
+	"muster/provision/remote"
+)
+
+//go:embed scripts/connect.sh
+var connectScript string
+
+// tryConnections makes a new connection from the machine of a kube-apiserver to each of its endpoints, with
+// its files. The same session checks the other files that its flags name.
+func (o ControlPlane) tryConnections(ctx context.Context, host *remote.Host, p Component, a *diagnosis.APIServer) error {
+	var all []diagnosis.Connection
+	args := []string{p.Flag("etcd-cafile"), p.Flag("etcd-certfile"), p.Flag("etcd-keyfile")}
+	hasFiles := path.IsAbs(args[0]) && path.IsAbs(args[1]) && path.IsAbs(args[2])
+	for _, s := range o.storesOf(p, a.Machine) {
+		all = append(all, diagnosis.Connection{Address: s.Address(), Member: s.Member.Name})
+		name, _, err := net.SplitHostPort(s.Address())
+		check := "-verify_hostname"
+		if net.ParseIP(name) != nil {
+			check = "-verify_ip"
+		}
+		if err == nil && hasFiles && !strings.HasPrefix(s.URL, "http://") {
+			args = append(args, check+","+name+","+s.Address())
+		}
+	}
+	limited, cancel := within(ctx, host.Limit(scriptTimeout))
+	defer cancel()
+	parts, err := readParts(limited, host, remote.Command{Label: "connect as the kube-apiserver", Functions: startFilesFunctions, Script: p.startFilesScript(o.pictureOf(a.Machine)) + connectScript, Args: args})
+	if err != nil {
+		return err
+	}
+	said := map[string]string{}
+	for _, part := range parts {
+		said[part.name] = part.text
+		if part.name == "fault" && !slices.Contains(a.Obstacles, part.text) {
+			a.Obstacles = append(a.Obstacles, part.text)
+		} else if part.name == "untried" {
+			a.Untried = append(a.Untried, part.text)
+		}
+	}
+	var tries sync.WaitGroup
+	for i := range all {
+		tries.Go(func() { settle(ctx, host, &all[i], said[all[i].Address]) })
+	}
+	tries.Wait()
+	a.Connections = all
+	return nil
+}
+
+// storesOf returns each TCP endpoint once that a kube-apiserver has for the cluster.
+func (o ControlPlane) storesOf(p Component, machine string) (all []Store) {
+	for _, l := range p.storeLists() {
+		l.findMembers(Succession{Staying: o.Cluster.Hosts}, machine)
+		for _, s := range l.Have {
+			known := slices.ContainsFunc(all, func(other Store) bool { return other.URL == s.URL })
+			if l.IsFor(o.Cluster) && !known && !strings.HasPrefix(s.URL, "unix") {
+				all = append(all, s)
+			}
+		}
+	}
+	return all
+}
+
+// settle lets sshd connect where openssl is missing, or has not come as far as the certificates.
+func settle(ctx context.Context, host *remote.Host, c *diagnosis.Connection, said string) {
+	c.Step, c.Error = failedStep(said)
+	if c.Step != "" || strings.Contains(said, "HTTP/1.") || strings.Contains(said, "etcdserver") {
+		return
+	}
+	switch open := (Store{URL: c.Address}).Try(ctx, host); {
+	case open.State == Present:
+		return
+	case open.State == Absent:
+		c.Error = open.Error
+	case strings.HasSuffix(strings.TrimSpace(said), "exit status 124"):
+		c.Error = "no answer"
+	default: // only SSH may have failed
+		return
+	}
+	c.Step, c.Route = diagnosis.Connect, readRoute(ctx, host, c.Address, nil)
+}
+
+var stepsOfOpenSSL = []struct {
+	step    diagnosis.ConnectionStep
+	pattern *regexp.Regexp
+}{
+	{diagnosis.LoadFiles, regexp.MustCompile(`(?i)(key values mismatch|Private key does not match.*|(?:unable to load|Could not (?:open|find|read)|Error (?:loading|opening|setting verify)) .*|no certificate or crl found)`)},
+	{diagnosis.TrustMember, regexp.MustCompile(`verify error:num=\d+:(.*)`)},
+	{diagnosis.BeAccepted, regexp.MustCompile(`alert (bad certificate|unknown ca|certificate [a-z]+|unsupported certificate|decrypt error)`)},
+}
+
+var processRoot = regexp.MustCompile(`/proc/\d+/root`)
+
+// failedStep keeps only the words of openssl that name the fault.
+func failedStep(said string) (diagnosis.ConnectionStep, string) {
+	for _, s := range stepsOfOpenSSL {
+		if match := s.pattern.FindStringSubmatch(said); match != nil {
+			return s.step, oneLine(processRoot.ReplaceAllString(match[1], ""))
+		}
+	}
+	return "", ""
+}

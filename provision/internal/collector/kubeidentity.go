@@ -1,0 +1,98 @@
+package collector
+
+import (
+	"cmp"
+	"context"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/etcd/connpool"
+)
+
+// Held is the Kubernetes that a cluster has at the prefix in the ledger, or else at that of its kube-apiservers.
+type Held struct {
+	diagnosis.Kubernetes
+	ClusterID string
+	// Known is that of the ledger; zero if that describes another cluster, or a person has given it up.
+	Known diagnosis.Kubernetes `json:",omitzero"`
+}
+
+// getFrom reads keys at the member of a host, without a quorum.
+func (c *reader) getFrom(ctx context.Context, h *Host) Get {
+	return func(key string, options ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+		get := func(ctx context.Context, client *connpool.Client) (*clientv3.GetResponse, error) {
+			return client.Get(ctx, key, append(options, clientv3.WithSerializable())...)
+		}
+		return ask(ctx, through(h), c.client, h.Serving.ClientURL, get)
+	}
+}
+
+func (h OfHost) answersReads() bool {
+	return h.Member.Value.Led() && h.Member.Value.OwnRoute && !h.Member.Value.Denied
+}
+
+// readHeld asks the member that has come furthest.
+func (c *reader) readHeld(ctx context.Context) {
+	at := -1
+	for i, h := range c.Hosts {
+		if h.answersReads() && (at < 0 || h.Member.Value.View.Revision > c.Hosts[at].Member.Value.View.Revision) {
+			at = i
+		}
+	}
+	if at < 0 || c.Setup.Partial {
+		return
+	}
+	held := Held{ClusterID: hexID(c.Hosts[at].Member.Value.View.ClusterID)}
+	ledger, history := c.Ledger.Value, c.Hosts[at].History.Value.History
+	createdAgain := ledger.History != "" && history != "" && ledger.History != history
+	if ledger.ClusterID == held.ClusterID && !createdAgain && !c.o.NewKubernetes {
+		held.Known = diagnosis.Kubernetes(ledger.Kubernetes)
+	}
+	held.Prefix, held.Neighbours = held.Known.Prefix, held.Known.Neighbours
+	if held.Known.Created == 0 {
+		held.Prefix, held.Neighbours = c.firstPrefix()
+	}
+	err := held.read(c.getFrom(ctx, c.hosts[at]), c.Now)
+	c.Held = readingOf(held, err)
+}
+
+// firstPrefix chooses the Kubernetes to remember.
+func (c *reader) firstPrefix() (prefix string, others []string) {
+	var servers []diagnosis.APIServer
+	for _, caller := range c.Callers {
+		servers = append(servers, caller.APIServers.Value...)
+	}
+	used := diagnosis.Prefixes(servers)
+	prefix = diagnosis.KubernetesPrefix(cmp.Or(append([]string{c.o.EtcdPrefix}, used...)...))
+	return prefix, slices.DeleteFunc(used, func(other string) bool { return other == prefix })
+}
+
+// uid matches that of a namespace, which is the first one in both protobuf and JSON.
+var uid = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
+
+func (h *Held) read(get Get, now time.Time) error {
+	got, err := get(h.Key())
+	if err != nil {
+		return err
+	}
+	h.Seen, h.Revision = now.UTC().Truncate(time.Second), got.Header.Revision
+	for _, kv := range got.Kvs {
+		if h.Created = kv.CreateRevision; !strings.HasPrefix(string(kv.Value), "k8s:enc:") {
+			h.UID = string(uid.Find(kv.Value))
+		}
+	}
+	return nil
+}
+
+// useHeld draws no conclusion from a member that is behind the ledger. The rules on lost writes report that.
+func (r *Result) useHeld() {
+	e := r.Evidence
+	if held := e.Held.Value; e.Held.State == Present && held.Revision >= held.Known.Revision {
+		r.Kubernetes = diagnosis.HeldKubernetes{Known: held.Known, Present: held.Kubernetes, ForOperation: !e.Setup.Inspects}
+	}
+}

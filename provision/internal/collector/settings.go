@@ -1,0 +1,187 @@
+package collector
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"muster/kvserver/report"
+	"muster/provision/hint"
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/etcd/etcdconfig"
+	"muster/provision/internal/host/desired"
+	"muster/provision/remote"
+	"muster/templates"
+)
+
+// Settings compares the flags in effect with the inventory.
+type Settings struct {
+	diagnosis.Settings
+	// Stale reports a process with other flags than a restart would give it.
+	Stale        bool                   `json:",omitzero"`
+	Surroundings diagnosis.Surroundings `json:",omitzero"`
+
+	// command and variables are those of the next start, with the drop-ins.
+	command, variables []string
+}
+
+// settingsScript prints the command line of the process $2, and the drop-ins of the unit $1.
+const settingsScript = `cat "/proc/$2/cmdline" 2>/dev/null
+[ -n "$1" ] || exit 0
+files=$(systemctl show -p DropInPaths "$1") || exit
+for file in ${files#DropInPaths=}; do
+	printf '\nmuster drop-in %s\n' "$file"
+	[ ! -e "$file" ] || cat "$file" || exit
+done`
+
+func readSettings(ctx context.Context, h *Host, trial *Reading[[]string]) (Settings, error) {
+	unit := h.unit()
+	name, parse := unit.Name, templates.ReadUnit
+	if unit.IsPod() {
+		name, parse = "", templates.ReadPod
+	}
+	installed, _, err := parse(h.Facts.Files[unit.Path].Text)
+	if err != nil {
+		return Settings{}, hint.Add(err, "run muster apply to write it again")
+	}
+	args := append([]string{name, h.mainPID()}, surroundingsArgs(h, installed)...)
+	next := installed
+	if live, _, err := templates.ReadPod(h.Facts.Files[unit.Manifest].Text); err == nil {
+		next = live
+	}
+	out, err := h.run(ctx, remote.Command{
+		Label: "read the settings of the member", Functions: tryStartFunction, Args: args,
+		Script: trialScript(h, next) + imageRulesScript(h) + surroundingsScript + settingsScript,
+	})
+	if err != nil {
+		return Settings{}, err
+	}
+	tried, out, _ := strings.Cut(out, endOfTrial)
+	*trial = trialOf(tried)
+	around, out, _ := strings.Cut(out, endOfSurroundings)
+	wanted, _, err := parse(string(h.Want.Files[slices.IndexFunc(h.Want.Files, func(f desired.File) bool { return f.Path == unit.Path })].Content))
+	if err != nil {
+		return Settings{}, err
+	}
+	s, err := compareSettings(out, installed, wanted, h.Facts.Record.Release == report.Release())
+	if err != nil {
+		return s, err
+	}
+	if len(s.command)+len(s.variables) > 0 && trial.State != Absent {
+		if len(s.command) > 0 {
+			next = s.command
+		}
+		*trial = retryStart(ctx, h, next, s.variables)
+	}
+	s.command, s.variables, s.Edited = nil, nil, isEdited(next, wanted)
+	s.Stale, s.Surroundings = s.Stale && !unit.IsPod(), parseSurroundings(around, h)
+	return s, s.findOtherData(ctx, h)
+}
+
+// findOtherData keeps DataDir only if a person has directed the member to data that muster does not know.
+func (s *Settings) findOtherData(ctx context.Context, h *Host) error {
+	s.DataDirFile = cmp.Or(s.DataDirFile, h.unit().Manifest, h.unit().Path)
+	if h.unit().IsPod() {
+		s.DataDir = ""
+		if pod, err := etcdconfig.OfManifest(h.Facts.Files[h.unit().Manifest].Text); err == nil && pod.IsMusters() {
+			s.DataDir = pod.OnHost(pod.Flags["data-dir"])
+		}
+	}
+	var filled string
+	var err error
+	if dir := path.Clean(s.DataDir); path.IsAbs(dir) && dir != h.Want.Member.DataDir && dir != h.Facts.Record.DataDir {
+		filled, err = h.run(ctx, remote.Command{Label: "look at " + dir, Script: `[ ! -e "$1/member" ] || echo yes`, Args: []string{dir}})
+	}
+	if filled == "" {
+		s.DataDir, s.DataDirFile = "", ""
+	}
+	return err
+}
+
+// compareSettings reads the output of settingsScript. Another release of muster sets other flags by
+// itself, so the flags of its unit count only as far as both have them.
+func compareSettings(output string, installed, wanted []string, sameRelease bool) (s Settings, err error) {
+	parts := strings.Split(output, "\nmuster drop-in ")
+	var variables []string
+	var override, variablesFile string
+	for _, part := range parts[1:] {
+		file, text, _ := strings.Cut(part, "\n")
+		command, settings, err := templates.ReadUnit(text + "\n")
+		if err != nil {
+			return s, fmt.Errorf("%s: %w", file, err)
+		}
+		if len(command) > 0 {
+			installed, override, s.command = command, file, command
+		}
+		for _, setting := range settings {
+			if words, err := templates.SplitWords(setting.Value); err == nil && setting.Name == "Service/Environment" {
+				s.variables = append(s.variables, words...)
+			}
+			for _, name := range serverVariable.FindAllString(setting.Value, -1) { // a value can be a secret
+				variables, variablesFile = append(variables, name+" is set"), file
+			}
+		}
+	}
+	inEffect := installed
+	if running := strings.Split(strings.TrimSuffix(parts[0], "\x00"), "\x00"); len(installed) > 0 && running[0] == installed[0] && override == "" {
+		inEffect, s.Stale = running, len(differences(running, installed, true)) > 0
+	}
+	s.DataDir, s.DataDirFile = flagsOf(inEffect)["--data-dir"], override
+	s.Differences = differences(inEffect, wanted, sameRelease || override != "")
+	switch {
+	case len(s.Differences) > 0 && override != "":
+		s.DropIn, s.Defeats = override, true
+	case len(s.Differences) == 0:
+		s.DropIn, s.Differences = variablesFile, variables
+	}
+	return s, nil
+}
+
+var (
+	serverVariable = regexp.MustCompile(`\bETCD_[A-Z0-9_]+`)
+	// placement matches the flags that count only at the first start, or have findings of their own.
+	placement = regexp.MustCompile(`^--(initial-.*|.*-urls|data-dir)$`)
+)
+
+// isEdited leaves out the flags that apply takes from the installed unit.
+func isEdited(have, want []string) bool {
+	is, should := flagsOf(have), flagsOf(want)
+	for _, kept := range []string{"--initial-cluster", "--initial-cluster-state"} {
+		delete(is, kept)
+		delete(should, kept)
+	}
+	return !maps.Equal(is, should)
+}
+
+func differences(have, want []string, all bool) (texts []string) {
+	is, should := flagsOf(have), flagsOf(want)
+	both := maps.Clone(is)
+	maps.Copy(both, should)
+	for _, name := range slices.Sorted(maps.Keys(both)) {
+		if is[name] != should[name] && !placement.MatchString(name) && (all || is[name] != "" && should[name] != "") {
+			texts = append(texts, fmt.Sprintf("%s is %s instead of %s", name, cmp.Or(is[name], "unset"), cmp.Or(should[name], "unset")))
+		}
+	}
+	return texts
+}
+
+func flagsOf(command []string) map[string]string {
+	flags := map[string]string{}
+	for i, word := range command {
+		switch name, value, joined := strings.Cut(word, "="); {
+		case !strings.HasPrefix(name, "--"):
+		case joined:
+			flags[name] = value
+		case i+1 < len(command) && !strings.HasPrefix(command[i+1], "--"):
+			flags[name] = command[i+1]
+		default:
+			flags[name] = "true"
+		}
+	}
+	return flags
+}

@@ -1,0 +1,70 @@
+package collector
+
+import (
+	"bytes"
+	"context"
+	"slices"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"muster/provision/base/keyname"
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/etcd/connpool"
+)
+
+// without returns the evidence as if the members of some hosts had not answered.
+func (e Evidence) without(names []string) Evidence {
+	e.Hosts = slices.Clone(e.Hosts)
+	for i, h := range e.Hosts {
+		if slices.Contains(names, h.Name) {
+			e.Hosts[i].Member.Value, e.Hosts[i].History.State, e.Hosts[i].History.Value.Voters = Answer{}, NotAsked, nil
+		}
+	}
+	return e
+}
+
+// readSurplus finds out what the members that serve another cluster have, and the others lack.
+func (c *reader) readSurplus(ctx context.Context, seen *Result) {
+	outcasts := diagnosis.Outcasts(seen.Observation)
+	at := slices.IndexFunc(c.Hosts, func(h OfHost) bool {
+		return h.Member.Value.Led() && h.Member.Value.OwnRoute && !slices.Contains(outcasts, h.Name)
+	})
+	for i, h := range c.hosts {
+		if at >= 0 && slices.Contains(outcasts, h.Name) && c.Hosts[i].Member.Value.OwnRoute {
+			c.Hosts[i].Surplus = readingOf(c.surplusOf(ctx, h, c.hosts[at]))
+		}
+	}
+}
+
+func (c *reader) surplusOf(ctx context.Context, outcast, regular *Host) (s diagnosis.Surplus, err error) {
+	const newest = 100 // they fit into one transaction
+	own, err := ask(ctx, through(outcast), c.client, outcast.Serving.ClientURL,
+		func(ctx context.Context, client *connpool.Client) (*clientv3.GetResponse, error) {
+			order := clientv3.WithSort(clientv3.SortByModRevision, clientv3.SortDescend)
+			return client.Get(ctx, "\x00", clientv3.WithFromKey(), order, clientv3.WithLimit(newest), clientv3.WithSerializable())
+		})
+	if err != nil {
+		return s, err
+	}
+	var gets []clientv3.Op
+	for _, kv := range own.Kvs {
+		gets = append(gets, clientv3.OpGet(string(kv.Key), clientv3.WithSerializable()))
+	}
+	others, err := ask(ctx, through(regular), c.client, regular.Serving.ClientURL,
+		func(ctx context.Context, client *connpool.Client) (*clientv3.TxnResponse, error) {
+			return client.Txn(ctx).Then(gets...).Commit()
+		})
+	if err != nil {
+		return s, err
+	}
+	s.Compared = len(own.Kvs)
+	for i, kv := range own.Kvs {
+		switch found, name := others.Responses[i].GetResponseRange().Kvs, keyname.Printable(string(kv.Key)); {
+		case len(found) == 0:
+			s.Missing = append(s.Missing, name)
+		case !bytes.Equal(found[0].Value, kv.Value):
+			s.Different = append(s.Different, name)
+		}
+	}
+	return s, nil
+}

@@ -1,0 +1,125 @@
+package collector
+
+import (
+	"context"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"muster/kvserver/report"
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/host/supervisor"
+	"muster/provision/remote"
+)
+
+// Log is what a host tells of the ends of its member.
+type Log struct {
+	// Lines are the last ones of a member that does not serve, oldest first.
+	Lines []string `json:",omitzero"`
+	// MissingProgram is the program of the unit, if it does not exist.
+	MissingProgram string `json:",omitzero"`
+	// Crash is the reason for a recent restart of a member that serves.
+	Crash string `json:",omitzero"`
+	// Starting reports a process that has just begun, and has not crashed before.
+	Starting bool          `json:",omitzero"`
+	Run      diagnosis.Run `json:",omitzero"`
+}
+
+// logScript prints the program $1 if it is missing, the age of the process $3 in seconds if it is
+// known, and then $2 lines of the log. Field 22 of stat is the start, in hundredths of a second since the boot.
+const logScript = `if [ -e "$1" ]; then echo; else echo "$1"; fi
+begun() { read -r stat <"/proc/$1/stat" && set -- ${stat##*) } && shift 19 && echo "$1"; } 2>/dev/null
+if [ -r "/proc/$3/stat" ] && member=$(begun "$3") && now=$(begun self); then echo $(((now - member) / 100)); else echo; fi
+unit_log "$2" || true`
+
+// A crash is reported for crashShown, and a member that does not serve is only starting for startGrace.
+const crashShown, startGrace = time.Hour, 30 * time.Second
+
+// mainPID returns the latest process of the member, or 0.
+func (h *Host) mainPID() string {
+	if pids := h.Facts.Unit.MainPIDs; len(pids) > 0 {
+		return strconv.Itoa(pids[len(pids)-1])
+	}
+	return "0"
+}
+
+func readLog(ctx context.Context, h *Host, to *OfHost) {
+	facts, serves := to.Facts.Value, to.serves()
+	start, dated := to.Metrics.Value.Values[report.ProcessStart]
+	longAgo := dated && time.Since(time.Unix(int64(start), 0).Add(-facts.ClockOffset)) > crashShown
+	if !facts.Installed || facts.Unprivileged || serves && (facts.Restarts == 0 || longAgo) {
+		return
+	}
+	program, count := path.Join(h.Want.Programs.Dir, h.Want.Programs.Server), "20"
+	if serves {
+		count = "1000"
+	}
+	out, err := h.run(ctx, remote.Command{Label: "read the journal", Functions: supervisor.Functions(h.Want), Script: logScript, Args: []string{program, count, h.mainPID()}})
+	missing, text, _ := strings.Cut(out, "\n")
+	seconds, text, _ := strings.Cut(text, "\n")
+	age, unknown := time.ParseDuration(seconds + "s")
+	log := Log{Lines: strings.Split(strings.TrimSpace(text), "\n")}
+	log.Starting = unknown == nil && age < startGrace && crashIn(log.Lines) == ""
+	if !facts.Running && strings.Contains(h.Facts.Files[h.unit().Path].Text, "ExecStart="+program+" ") {
+		log.MissingProgram = missing
+	}
+	switch {
+	case serves && unknown == nil && age > crashShown: // under the unit of 0.5.0 the metrics lack the start
+		log = Log{}
+	case serves:
+		log = Log{Crash: crashIn(log.Lines)}
+		if log.Crash == "" && !h.unit().IsPod() { // the kubelet also counts reboots, and restarts by muster
+			log.Crash = "the end of the log has no reason"
+		}
+	}
+	if err == nil && (!serves || facts.Restarts >= diagnosis.ManyCrashes) {
+		log.Run, err = readRun(ctx, h.Remote, h.logSource(), serves)
+	}
+	if !serves && to.Metrics.State == Present && log.Run.End != "" { // the present run has come further
+		log.Run = diagnosis.Run{}
+	}
+	to.Log = readingOf(log, err)
+}
+
+var (
+	crashCause = regexp.MustCompile(`^(error|panic|fatal error): |OOM killer|oom-kill|Watchdog timeout`)
+	processEnd = regexp.MustCompile(`Main process exited.*`)
+)
+
+// crashIn returns the line that best explains the last end of a process.
+func crashIn(lines []string) (end string) {
+	for _, line := range slices.Backward(lines) {
+		switch ended := processEnd.FindString(line); {
+		case crashCause.MatchString(line):
+			return line
+		case end != "" && (ended != "" || strings.Contains(line, "Started ")):
+			return end
+		case ended != "":
+			end = ended
+		}
+	}
+	return end
+}
+
+// readUnits reads the settings of the member and the result of its scheduled snapshots.
+func (c *reader) readUnits(ctx context.Context, h *Host, to *OfHost) {
+	if facts := to.Facts.Value; facts.Installed && !facts.Unprivileged {
+		to.Settings = readingOf(readSettings(ctx, h, &to.Trial))
+		to.Witness = readHostWitness(ctx, h, facts)
+	}
+	if h.Remote == nil || h.Want.Backup == nil {
+		return
+	}
+	if c.Setup.Periodic && !c.Setup.Spared && to.Facts.Value.Installed && !to.Facts.Value.Unprivileged {
+		to.Sent = ReadSent(ctx, c.cluster, *h, c.o.Inspects)
+	}
+	unit := h.Want.Paths.BackupService
+	out, err := h.run(ctx, remote.Command{Label: "read the state of " + unit, Script: `systemctl show --property=Result "$1"`, Args: []string{unit}, AsLogin: true})
+	if result := strings.TrimPrefix(strings.TrimSpace(out), "Result="); err == nil && (result == "" || result == "success") {
+		err = absent("no snapshot has failed")
+	}
+	to.SnapshotLog = readingOf("journalctl -u "+unit, err)
+}

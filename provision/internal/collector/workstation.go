@@ -1,0 +1,201 @@
+package collector
+
+import (
+	"crypto/tls"
+	"path"
+	"slices"
+	"time"
+
+	"muster/kvserver/report"
+	"muster/pki/pemfile"
+	"muster/provision/etcdclient"
+	"muster/provision/hint"
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/host/actual"
+	"muster/provision/internal/host/desired"
+	"muster/provision/internal/workstation"
+	"muster/provision/inventory"
+	"muster/provision/inventory/calendar"
+)
+
+// Certificates describes the certificate directory, as in diagnosis.Workstation.
+type Certificates struct {
+	CAs                      []string
+	CAExpires, ClientExpires time.Time
+	Signer                   diagnosis.Certificate `json:",omitzero"`
+	CanSign, NeedsKey        bool
+	Outdated, OutdatedHint   string `json:",omitzero"`
+}
+
+// ReadLedger reads what the workstation remembers of a cluster.
+func ReadLedger(cluster *inventory.Cluster) Reading[workstation.Ledger] {
+	r := readingOf(workstation.ReadLedger(cluster))
+	if r.State == Failed && r.Hint == "" {
+		r.Hint = "without it muster cannot tell whether the members were rolled back: put back a readable copy, " +
+			"or check the data and delete " + workstation.LedgerPath(cluster)
+	}
+	return r
+}
+
+// SparedPlace returns the backup place that the ledger of a copy reserves for its original. If that ledger
+// cannot be read, the place in the inventory may be the one.
+func SparedPlace(cluster *inventory.Cluster) string {
+	known := ReadLedger(cluster)
+	if known.State == Failed && cluster.Backup != nil && workstation.IsSeparate(cluster) {
+		return cluster.Backup.To
+	}
+	return known.Value.Spares
+}
+
+func (c *reader) readWorkstation(s Target) {
+	c.Setup = Setup{
+		PKIDir: c.cluster.PKI.Dir, ExternalCA: c.cluster.PKI.External, Undecided: c.o.Tools == nil,
+		Inspects:         c.o.Inspects,
+		Stacked:          c.cluster.Topology == inventory.Stacked,
+		Partial:          c.o.IsCopy || len(c.cluster.Resources()) > 0,
+		Exposure:         c.o.PKI.Exposure(desired.Certificates(c.cluster)),
+		KeyElsewhere:     c.cluster.Ignores(string(diagnosis.CAKeyMissing)),
+		RenewedElsewhere: c.cluster.Ignores(string(diagnosis.NoRenewal)),
+		RenewalAdvice:    workstation.RenewalAdvice(c.cluster),
+		DeliversTo:       deliversTo(c.cluster),
+		Spared:           c.o.Spared, ForeignLedger: c.o.IsCopy && !workstation.IsSeparate(c.cluster),
+	}
+	if b := c.cluster.Backup; b != nil {
+		c.Setup.BackupTo, c.Setup.BackupEvery, c.Setup.Encrypted = b.To, b.Every.Duration(), b.Recipient != ""
+	}
+	if c.cluster.SendsSnapshots() {
+		c.Setup.Periodic, c.Setup.BackupEvery = true, calendar.MaxGap(c.cluster.Backup.Schedule)
+	}
+	c.Ledger, c.Snapshots, c.Certificates = ReadLedger(c.cluster), readingOf(localSnapshots(c.cluster)), readingOf(c.readCertificates())
+	c.Copies = readingOf(c.o.PKI.Copies(c.Now))
+	c.Ledger.Value.FindNewCluster(s.Records())
+}
+
+// deliversTo returns the names and addresses of the machines that get the certificate of the kube-apiserver.
+func deliversTo(cluster *inventory.Cluster) (all []string) {
+	for _, a := range cluster.Callers() {
+		all = append(all, a.Name, a.Address)
+	}
+	for _, c := range append([]*inventory.Cluster{cluster}, cluster.Siblings()...) {
+		for _, h := range c.Hosts {
+			isListed := slices.ContainsFunc(cluster.Callers(), func(a inventory.APIServer) bool { return a.Address == h.Address })
+			if isListed || c.Topology == inventory.Stacked {
+				all = append(all, h.Name, h.Address, h.InternalAddress, h.ClientHost())
+			}
+		}
+	}
+	return all
+}
+
+// Records returns the hosts as the ledger takes them.
+func (s Target) Records() (hosts []workstation.Host) {
+	for _, h := range s.Hosts {
+		hosts = append(hosts, workstation.Host{Name: h.Name, ClientURL: h.Want.Member.ClientURL, Record: h.Facts.Record})
+	}
+	return hosts
+}
+
+// readCertificates also sets the client, if its certificate is valid.
+func (c *reader) readCertificates() (w Certificates, err error) {
+	ca, pair, err := c.o.PKI.OpenClient()
+	if err != nil {
+		return w, err
+	}
+	if w.CAs, err = actual.Fingerprints(ca); err != nil {
+		return w, err
+	}
+	client, err := etcdclient.TLS(ca, pair)
+	if err != nil {
+		return w, err
+	}
+	if w.CAExpires, w.ClientExpires = lastEnd(ca), Expiry(pair.Cert); c.Now.Before(w.ClientExpires) && c.Now.Before(w.CAExpires) {
+		c.client = client
+	}
+	w.Signer = certificateIn("ca.crt", ca)
+	if c.o.Outdated != nil {
+		w.Outdated, w.OutdatedHint = c.o.Outdated.Error(), hint.Of(c.o.Outdated)
+	}
+	if w.CanSign, err = c.o.PKI.HasKey(); err != nil || w.CanSign || c.Setup.ExternalCA {
+		return w, err
+	}
+	spec := desired.Certificates(c.cluster)
+	spec.PostponeRenewal = true
+	_, due, unfit := c.o.PKI.Examine(spec)
+	w.NeedsKey = unfit == nil && len(due) > 0 // an operation refuses an unfit directory with its own reason
+	return w, nil
+}
+
+// useWorkstation takes over the certificates, the snapshots, and the ledger unless that describes
+// another cluster of the same name.
+func (r *Result) useWorkstation() {
+	e := r.Evidence
+	certs, known := e.Certificates.Value, e.Ledger.Value
+	r.Workstation = diagnosis.Workstation{
+		PKIDir: e.Setup.PKIDir, ExternalCA: e.Setup.ExternalCA, PKIError: e.Certificates.Error, Snapshots: manifests(e.Snapshots.Value),
+		CAs: certs.CAs, CAExpires: certs.CAExpires, ClientExpires: certs.ClientExpires, CanSign: certs.CanSign, NeedsKey: certs.NeedsKey,
+		Outdated: certs.Outdated, OutdatedHint: certs.OutdatedHint, Signer: certs.Signer, KeyElsewhere: e.Setup.KeyElsewhere, Exposure: e.Setup.Exposure,
+		RenewalAdvice: e.Setup.RenewalAdvice, Copies: e.Copies.Value, DeliversTo: e.Setup.DeliversTo,
+	}
+	ours := slices.ContainsFunc(e.Hosts, func(h OfHost) bool { return known.Has(h.ClientURL) || h.Facts.Value.ClusterID == known.ClusterID })
+	superseded := slices.ContainsFunc(r.Hosts, func(h diagnosis.Host) bool { return h.Member.Serves && slices.Contains(known.Replaced, h.ClusterID) })
+	switch w := &r.Workstation; {
+	case e.Setup.ForeignLedger:
+	case !ours && superseded && len(known.Members) > 0:
+		w.Elsewhere = endpoints(known.Members)
+	default:
+		r.Ledger = known
+		w.ClusterID, w.Lineage, w.Revision = known.ClusterID, report.At("", known.Lineage).Lineage, known.Reached
+		w.NoSchedule = e.Ledger.Err() == nil && !e.Setup.RenewedElsewhere && e.Now.Sub(known.RenewalRun) > diagnosis.RenewalDays*24*time.Hour
+		w.Replaced, w.Since, w.Deleted = known.Replaced, known.Since, known.Deleted
+		for i, h := range e.Hosts {
+			r.Hosts[i].Relocated = !h.Facts.Value.Installed && h.Facts.Value.ClusterID == known.ClusterID &&
+				slices.ContainsFunc(known.Members, func(m workstation.Member) bool { return m.Name == h.Name && m.ClientURL != h.ClientURL })
+		}
+	}
+}
+
+func endpoints(members []workstation.Member) (urls []string) {
+	for _, m := range members {
+		urls = append(urls, m.ClientURL)
+	}
+	return urls
+}
+
+// Expiry returns the end of the first certificate in a PEM text; zero if it cannot be read.
+func Expiry(text []byte) time.Time { return certificateIn("", text).End }
+
+func certificateIn(file string, text []byte) diagnosis.Certificate {
+	if cert := pemfile.Leaf(text); cert != nil {
+		return diagnosis.Certificate{File: file, Begin: cert.NotBefore, End: cert.NotAfter}
+	}
+	return diagnosis.Certificate{}
+}
+
+// lastEnd returns when the last certificate of a bundle expires.
+func lastEnd(bundle []byte) (last time.Time) {
+	for _, cert := range pemfile.Certificates(bundle) {
+		if cert.NotAfter.After(last) {
+			last = cert.NotAfter
+		}
+	}
+	return last
+}
+
+// distrusts reports whether a host lacks the CA of muster's client certificate, as after it was set
+// back to before a replacement of the CA.
+func (c *reader) distrusts(h *Host) bool {
+	trusted := h.Facts.Files[path.Join(desired.PKIDir(c.cluster), "ca.crt")].Text
+	if c.client == nil || trusted == "" {
+		return false
+	}
+	return signs(c.o.PKI.Trusted(), c.client) && !signs([]byte(trusted), c.client)
+}
+
+func signs(bundle []byte, client *tls.Config) bool {
+	for _, ca := range pemfile.Certificates(bundle) {
+		if client.Certificates[0].Leaf.CheckSignatureFrom(ca) == nil {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,159 @@
+package desired
+
+import (
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"muster/pki"
+	"muster/provision/internal/host/hostdata"
+	"muster/provision/inventory"
+	"muster/templates"
+)
+
+// Where things are on a host of the stacked topology: what the kubelet and the
+// kube-apiserver read is where kubeadm puts it. The rest is where kubeadm reset
+// leaves it alone.
+const (
+	kubernetesDir   = "/etc/kubernetes"
+	kubernetesPKI   = kubernetesDir + "/pki"
+	stackedPKI      = kubernetesPKI + "/etcd"
+	manifestDir     = kubernetesDir + "/manifests"
+	manifestPath    = manifestDir + "/etcd.yaml"
+	apiserverClient = "apiserver-etcd-client"
+	podName         = "etcd"
+	stagedManifest  = configDir + "/etcd.yaml"
+	imageDir        = "/var/lib/muster"
+	imagePath       = imageDir + "/etcd-image.tar"
+	manifestMode    = fs.FileMode(0o600)
+	foundingState   = "new"
+)
+
+func stackedFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle, pairs pki.HostPairs, bootstrap Bootstrap, guard string, known Known) (Host, error) {
+	image, system := known.Images[h.Name], known.Systems[h.Name]
+	manifest, err := templates.EtcdPod{
+		AdvertiseClientURLs: h.ClientURL(),
+		Image:               image,
+		MetricsPort:         h.Server.MetricsPort,
+		DataDir:             h.Server.DataDir,
+		CertificatesDir:     stackedPKI,
+		NoReadyz:            known.NoReadyz[h.Name],
+		Guard:               guard,
+		Variables:           archiveVariables(cluster),
+		HostRoots:           isContinuous(cluster),
+		Args:                podArguments(cluster, h, bootstrap, known.hasExperimentalFlags(h)),
+		Resources:           resourcesOf(h),
+	}.Render()
+	if err != nil {
+		return Host{}, err
+	}
+	at := places{pki: stackedPKI, unit: "kubelet.service", server: server, client: client, paths: pathsOf(""), system: system}
+	programs := at.programs(h)
+	backup, err := backupFor(cluster, h, at)
+	if err != nil {
+		return Host{}, err
+	}
+	files := []File{{Path: path.Join(stackedPKI, "ca.crt"), Mode: publicMode, Owner: root, Group: root, Content: bundle.CA}}
+	files = append(files, pairFiles(path.Join(stackedPKI, "server"), pairs.Server, rootKeyMode, root)...)
+	files = append(files, pairFiles(path.Join(stackedPKI, "peer"), pairs.Peer, rootKeyMode, root)...)
+	files = append(files, pairFiles(path.Join(stackedPKI, healthcheck), bundle.HealthcheckClient, rootKeyMode, root)...)
+	files = append(files, archiveFiles(cluster, stackedPKI, root)...)
+	files = append(files, File{Path: stagedManifest, Mode: manifestMode, Owner: root, Group: root, Content: manifest})
+	restartOn := append([]string{imagePath}, serverFiles(cluster, files)...)
+	files = append(files, pairFiles(path.Join(kubernetesPKI, apiserverClient), bundle.APIServerEtcdClient, rootKeyMode, root)...)
+	files = append(files, imageWatcherFiles()...)
+	return Host{
+		Name:  h.Name,
+		Paths: pathsOf(""),
+		// kubeadm's pod runs as root, and so do others that read these files.
+		Account: Account{User: root, Group: root},
+		Directories: append([]Directory{
+			{Path: configDir, Mode: 0o755, Owner: root, Group: root},
+			{Path: imageDir, Mode: 0o755, Owner: root, Group: root},
+			{Path: kubernetesDir, Mode: 0o755, Owner: root, Group: root, Shared: true},
+			{Path: manifestDir, Mode: 0o700, Owner: root, Group: root, Shared: true},
+			{Path: kubernetesPKI, Mode: 0o755, Owner: root, Group: root, Shared: true},
+			{Path: stackedPKI, Mode: 0o755, Owner: root, Group: root, Shared: true},
+			{Path: path.Dir(hostdata.ImageDropInPath), Mode: 0o755, Owner: root, Group: root, Shared: true},
+			{Path: h.Server.DataDir, Mode: 0o700, Owner: root, Group: root, Data: true},
+		}, programs.directories()...),
+		Binaries: []Binary{
+			{Program: ImageProgram, Source: h.Server.Binary, Path: imagePath, Mode: publicMode, Owner: root, Group: root},
+			{Program: client, Path: path.Join(programs.Dir, client), Mode: programMode, Owner: root, Group: root},
+		},
+		Programs: programs,
+		System:   system,
+		Image:    image,
+		Links:    clientLinks(programs.Dir),
+		Files:    files,
+		Units: []Unit{{
+			Name: podName, Path: stagedManifest, Manifest: manifestPath,
+			Enabled: true, Guarded: guard != "", Flags: shownFlags(cluster, h), RestartOn: restartOn,
+		}},
+		Backup: backup,
+		Member: memberOf(h),
+	}, nil
+}
+
+func imageWatcherFiles() []File {
+	file := func(path, content string) File {
+		return File{Path: path, Mode: publicMode, Owner: root, Group: root, Content: []byte(content)}
+	}
+	return []File{
+		file(hostdata.ImageWatcherPath, hostdata.ImageWatcher),
+		file(hostdata.ImageUnitPath, hostdata.ImageUnit(manifestPath, imagePath)),
+		file(hostdata.ImageDropInPath, hostdata.ImageDropIn),
+	}
+}
+
+// renamedFlags are those that kubeadm sets for etcd 3.6 and later, and before.
+var renamedFlags = []struct{ now, before templates.Argument }{
+	{
+		templates.Argument{Flag: "feature-gates", Value: "InitialCorruptCheck=true"},
+		templates.Argument{Flag: "experimental-initial-corrupt-check", Value: "true"},
+	}, {
+		templates.Argument{Flag: "watch-progress-notify-interval", Value: "5s"},
+		templates.Argument{Flag: "experimental-watch-progress-notify-interval", Value: "5s"},
+	},
+}
+
+func (k Known) hasExperimentalFlags(h inventory.Host) bool {
+	if experimental, asked := k.ExperimentalFlags[h.Name]; asked {
+		return experimental
+	}
+	manifest := k.Manifests[h.Name]
+	for _, f := range renamedFlags {
+		if _, listed := h.Server.Flags[f.before.Flag]; h.Server.Binary != "" && !listed && strings.Contains(manifest, "--"+f.before.Flag+"=") {
+			return true
+		}
+	}
+	return false
+}
+
+// podArguments returns the flags that kubeadm gives its etcd, and those of the
+// inventory. A flag that etcd sets so by itself is left out, as kubeadm does.
+func podArguments(cluster *inventory.Cluster, h inventory.Host, bootstrap Bootstrap, experimental bool) []templates.Argument {
+	founding := []templates.Argument{{Flag: "initial-cluster", Value: bootstrap.InitialCluster}}
+	if bootstrap.State != foundingState {
+		founding = append(founding, templates.Argument{Flag: "initial-cluster-state", Value: bootstrap.State})
+	}
+	if cluster.Token != inventory.StackedToken {
+		founding = append(founding, templates.Argument{Flag: "initial-cluster-token", Value: cluster.Token})
+	}
+	flags := map[string]string{"snapshot-count": "10000"}
+	for _, f := range renamedFlags {
+		_, hasNew := h.Server.Flags[f.now.Flag]
+		_, hasOld := h.Server.Flags[f.before.Flag]
+		switch {
+		case h.Server.Binary != "" && (hasNew || hasOld): // etcd 3.6 refuses both spellings together
+		case experimental:
+			flags[f.before.Flag] = f.before.Value
+		default:
+			flags[f.now.Flag] = f.now.Value
+		}
+	}
+	maps.Copy(flags, h.Server.Flags)
+	return slices.Concat(ownArguments(h, stackedPKI, founding), archiveArguments(cluster, stackedPKI), flagArguments(flags))
+}

@@ -1,0 +1,103 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/engine"
+	"muster/provision/onhost/probe"
+)
+
+// judgeMeasurements reports what the hosts have measured of each other and of their disks.
+func (d *doctor) judgeMeasurements() {
+	for i, h := range d.run.Hosts {
+		if err := d.measured.Failed[h.Name]; err != nil {
+			d.report.Hosts[i].Sync.Error = err.Error()
+			d.findError(diagnosis.NotChecked, h.Name, "cannot measure the disk and the network, so their state is unknown: ", err)
+		}
+		m, ok := d.measured.Hosts[h.Name]
+		if !ok {
+			continue
+		}
+		d.report.Hosts[i].Sync = m.Sync
+		d.disk(h.Name, h.Want.Member.DataDir, m.Sync)
+		for _, to := range d.run.Hosts {
+			if to == h && len(d.run.Hosts) > 1 {
+				continue
+			}
+			peer, client := Ports(to)
+			d.pair(PairCheck{From: h.Name, To: to.Name, Port: "peer", Address: peer, Trip: m.Trips[peer]}, to)
+			d.pair(PairCheck{From: h.Name, To: to.Name, Port: "client", Address: client, Trip: m.Trips[client]}, to)
+		}
+	}
+	d.lostPackets()
+	d.report.Timeouts = inForce(d.run.Run)
+	d.judgeTimeouts()
+}
+
+func (d *doctor) disk(host, dir string, s probe.Sync) {
+	switch {
+	case d.diagnosed(host, diagnosis.DiskHangs):
+	case s.Hangs:
+		d.find(diagnosis.DiskHangs, host, fmt.Sprintf("the disk of %s hangs: %s", dir, s.Error), "check the volume, and run muster exec "+host+" -- dmesg")
+	case s.Error != "":
+		d.find(diagnosis.NotChecked, host, "cannot measure the disk, so its speed is unknown: "+s.Error, "")
+	case s.P99 > diagnosis.SyncTarget && !d.diagnosed(host, diagnosis.SlowDisk):
+		d.find(diagnosis.SlowDisk, host, fmt.Sprintf("fsync on the disk of %s takes %v at the 99th percentile, more than %v", dir, round(s.P99), diagnosis.SyncTarget),
+			"remove other load from this disk, or put the data on a dedicated SSD (server.dataDir); every write waits for fsync")
+	}
+}
+
+func (d *doctor) pair(p PairCheck, to *engine.Host) {
+	d.report.Pairs = append(d.report.Pairs, p)
+	_, probed := d.measured.Hosts[p.To]
+	// The probe leaves the ports to a member that waits for its start.
+	listens := probed && (!to.Facts.Unit.Running() || len(to.Facts.Unit.MainPIDs) > 0)
+	switch where := p.From + " -> " + p.To; {
+	case p.Trip.Data != "" || !listens:
+	case p.Trip.Error == "":
+		d.warn(diagnosis.NotChecked, where, fmt.Sprintf("the %s port of %s accepts connections, but it is unknown whether data arrives", p.Port, p.To),
+			"run muster doctor again when the member answers")
+	case p.Port != "peer" || !d.diagnosed(where, diagnosis.PortClosed):
+		d.find(diagnosis.PortClosed, where, fmt.Sprintf("the %s port of %s cannot be reached from %s: %s", p.Port, p.To, p.From, p.Trip.Error),
+			diagnosis.OpenPort(p.To, p.Address))
+	}
+}
+
+// lostPackets reports all routes that lose data as one finding, about the host that they have in common.
+func (d *doctor) lostPackets() {
+	var routes, common []string
+	for _, p := range d.report.Pairs {
+		if p.Trip.Data != probe.Lost {
+			continue
+		}
+		if routes == nil {
+			common = []string{p.From, p.To}
+		}
+		routes = slices.Compact(append(routes, p.From+" -> "+p.To))
+		common = slices.DeleteFunc(common, func(host string) bool { return host != p.From && host != p.To })
+	}
+	if routes == nil {
+		return
+	}
+	where := diagnosis.Cluster
+	if len(common) > 0 {
+		where = strings.Join(common, " -> ")
+	}
+	d.find(diagnosis.PacketsLost, where, "the network loses large packets: connections open, but their data does not arrive ("+strings.Join(routes, ", ")+")",
+		"compare the MTU of the hosts (ip link) with that of the switches and tunnels between them, and let ICMP through")
+}
+
+// round leaves what can be told from noise.
+func round(d time.Duration) time.Duration {
+	switch {
+	case d > 10*time.Millisecond:
+		return d.Round(time.Millisecond)
+	case d > time.Millisecond:
+		return d.Round(100 * time.Microsecond)
+	}
+	return d.Round(10 * time.Microsecond)
+}

@@ -1,0 +1,39 @@
+package recovery
+
+import (
+	"slices"
+
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/datasource"
+	"muster/provision/internal/diagnosis"
+)
+
+// byHand reports whether the operator has named a member that serves data which was restored by hand.
+func (r *Recovery) byHand() bool {
+	f, found := r.seen.Findings.With(diagnosis.RestoredByHand).About(r.From)
+	return found && f.Next.Verb == diagnosis.Recover
+}
+
+// decide chooses the copy. Only the running member knows data that was restored by hand: the data
+// directory of the inventory may have the earlier data.
+func (r *Recovery) decide() (find *Find, inMemory bool, err error) {
+	decision := diagnosis.Rebuild(r.seen.Observation, diagnosis.Request{From: r.From})
+	if !r.byHand() {
+		find, err = findOf(r.Cluster.Name, decision, r.From)
+		return find, err == nil && decision.Source.InMemory, err
+	}
+	find = &Find{Cluster: r.Cluster.Name, Without: []string{}, Doubts: []string{"this is the data that was restored by hand, with all writes since then"}}
+	for _, h := range r.seen.Hosts {
+		view := r.seen.Of(h.Name).Member.Value.View
+		c := Copy{Host: h.Name, Server: converge.ServerProgram, Cluster: h.Member.ClusterID, Member: h.Member.ID, Term: view.RaftTerm, Index: view.RaftIndex, Revision: view.Revision, Voters: len(view.Members), Votes: true}
+		switch {
+		case h.Name == r.From:
+			find.Copies = slices.Insert(find.Copies, 0, c)
+		case h.Member.Serves:
+			find.Copies = append(find.Copies, c)
+		case h.Data != nil:
+			find.Copies = append(find.Copies, Copy(datasource.CopyOf(h.Name, *h.Data)))
+		}
+	}
+	return find, true, nil
+}

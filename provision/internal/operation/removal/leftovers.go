@@ -1,0 +1,200 @@
+package removal
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/provision/internal/engine"
+	"muster/provision/internal/host/desired"
+	"muster/provision/internal/host/hostdata"
+	"muster/provision/internal/host/planning"
+	"muster/provision/internal/step/switchover"
+	"muster/provision/inventory"
+	"muster/provision/remote"
+	"muster/templates/shellword"
+)
+
+// leftovers are the copies of the data on a host, apart from the data directory and what was moved aside.
+type leftovers struct {
+	// working are the files of interrupted operations, and moved the other directories of interrupted moves.
+	working []string
+	moved   []hostdata.Dir
+	kept    []hostdata.Kept
+}
+
+// findLeftovers changes nothing.
+func (r *Removal) findLeftovers(ctx context.Context, h *engine.Host) (l leftovers, err error) {
+	candidates := append(switchover.Files(h), h.Want.Paths.Environment, h.Want.Paths.Restoring)
+	dirs := []string{h.Want.Member.DataDir}
+	if others := otherDirectories(h); len(others) > 0 {
+		result, err := h.Remote.Run(ctx, hostdata.ListOthers(others))
+		if err != nil {
+			return l, err
+		}
+		var unknown []string
+		l.moved, unknown = hostdata.ParseOthers(result.Stdout)
+		for _, dir := range unknown {
+			l.kept = append(l.kept, hostdata.Kept{Host: h.Name, Path: dir, What: "data of an etcd in a former data directory; check whose it is"})
+		}
+		for _, d := range l.moved {
+			dirs = append(dirs, d.Path)
+		}
+	}
+	if old := h.Facts.Adoption.DataDir; old != "" {
+		dirs = append(dirs, old)
+	}
+	for _, dir := range dirs {
+		candidates = append(candidates, hostdata.WorkingFiles(dir)...)
+	}
+	result, err := h.Remote.Run(ctx, hostdata.ListWorking(unique(candidates)))
+	if err != nil {
+		return l, err
+	}
+	l.working = lines(result.Stdout)
+	for _, dir := range r.snapshotDirectories(h) {
+		r.findSnapshots(ctx, h, dir, &l)
+	}
+	if b := r.Cluster.Backup; b != nil && path.IsAbs(b.To) {
+		what := "the continuous backup, which other members may need; if it is on a file server, only unmount it"
+		if r.SparesPlace() { // after a drill, this is the backup of production
+			what = "DO NOT DELETE: the continuous backup of the original cluster; only unmount it"
+		}
+		l.kept = append(l.kept, hostdata.Kept{Host: h.Name, Path: b.To, What: what})
+	}
+	old, err := adoptedData(ctx, h)
+	l.kept = append(l.kept, old...)
+	return l, err
+}
+
+func lines(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return r == '\n' })
+}
+
+func unique(all []string) []string { return slices.Compact(slices.Sorted(slices.Values(all))) }
+
+// otherDirectories returns pairs of a directory that a move may have left, and the ID of its member.
+func otherDirectories(h *engine.Host) (pairs []string) {
+	var seen []string
+	add := func(member string, dirs ...string) {
+		for _, dir := range dirs {
+			if member != "" && dir != "" && dir != h.Want.Member.DataDir && !slices.Contains(seen, dir) {
+				seen, pairs = append(seen, dir), append(pairs, dir, member)
+			}
+		}
+	}
+	record := h.Facts.Record
+	add(record.MemberID, record.DataDir, planning.Addresses(h.Facts.Files[h.Unit().Path].Text, desired.Member{}).DataDir)
+	if h.Move != nil {
+		add(record.MemberID, h.Move.To)
+	}
+	for _, aside := range lines(record.LeftAside) {
+		member, dirs := hostdata.MovedFrom(aside)
+		add(member, dirs...)
+	}
+	return pairs
+}
+
+var writablePath = regexp.MustCompile(`(?m)^ReadWritePaths=(/.*)$`)
+
+// snapshotDirectories also returns those of an earlier inventory.
+func (r *Removal) snapshotDirectories(h *engine.Host) []string {
+	dirs := []string{inventory.DefaultBackupDirectory}
+	if b := r.Cluster.Backup; b != nil {
+		dirs = append(dirs, b.Directory)
+	}
+	if m := writablePath.FindStringSubmatch(h.Facts.Files[h.Want.Paths.BackupUnits()[0]].Text); m != nil {
+		dirs = append(dirs, m[1])
+	}
+	return unique(dirs)
+}
+
+// snapshotNames follows the name of the cluster. It matches no snapshot of a cluster with a longer name.
+const snapshotNames = "-????????T??????Z-r*"
+
+const snapshotScript = `for file in "$1/$2"` + snapshotNames + ` "$1/.$2.part" "$1/.$2.part.age.part" "$1/.$2.sent.json"; do
+	[ ! -e "$file" ] || printf '%s\n' "$file"
+done`
+
+// snapshotLimit ends the wait for a file server.
+const snapshotLimit = 20 * time.Second
+
+func (r *Removal) findSnapshots(ctx context.Context, h *engine.Host, dir string, l *leftovers) {
+	ctx, cancel := context.WithTimeout(ctx, h.Remote.Limit(snapshotLimit))
+	defer cancel()
+	result, err := h.Remote.Run(ctx, remote.Command{Label: "list the scheduled snapshots", Script: snapshotScript, Args: []string{dir, r.Cluster.Name}})
+	count := 0
+	for _, file := range lines(result.Stdout) {
+		if strings.HasPrefix(path.Base(file), ".") {
+			l.working = append(l.working, file)
+		} else if path.Ext(file) != ".json" {
+			count++
+		}
+	}
+	what := fmt.Sprintf("scheduled snapshots with all data: %d", count)
+	if err != nil {
+		what = "scheduled snapshots, which could not be listed: " + err.Error()
+	}
+	if stem := path.Join(dir, r.Cluster.Name); count > 0 || err != nil {
+		l.kept = append(l.kept, hostdata.Kept{Host: h.Name, Path: stem + snapshotNames, What: what, Delete: deletion(h, "rm -f "+shellword.Quote(stem)+snapshotNames)})
+	}
+}
+
+func deletion(h *engine.Host, command ...string) string {
+	return shellword.Join(append([]string{"muster", "exec", h.Name, "--"}, command...)...)
+}
+
+// adoptedData returns the data of an adopted etcd, which muster has not created and does not delete.
+func adoptedData(ctx context.Context, h *engine.Host) (kept []hostdata.Kept, err error) {
+	old, own := h.Facts.Adoption, h.Want.Member.DataDir
+	dirs := slices.DeleteFunc([]string{old.DataDir, old.WALDir}, func(dir string) bool { return dir == "" || strings.HasPrefix(dir+"/", own+"/") })
+	if len(dirs) == 0 {
+		return nil, nil
+	}
+	result, err := h.Remote.Run(ctx, remote.Command{
+		Label: "look for the data of the old etcd", Functions: hostdata.LookFunctions, Args: dirs,
+		Script: `for dir in "$@"; do if has_data "$dir"; then printf '%s\n' "$dir"; fi; list_aside "$dir"; done`,
+	})
+	for _, dir := range lines(result.Stdout) {
+		kept = append(kept, hostdata.Kept{Host: h.Name, Path: dir, What: "data of the etcd that was adopted", Delete: deletion(h, "rm", "-rf", dir)})
+	}
+	return kept, err
+}
+
+// removeLeftovers looks again: the timer and the member have run until after the confirmation.
+func (r *Removal) removeLeftovers(ctx context.Context, h *engine.Host) error {
+	l, err := r.findLeftovers(ctx, h)
+	if err != nil {
+		return err
+	}
+	r.keep(h, l)
+	if len(l.working) > 0 {
+		if err := remove(ctx, h, "removed the working files "+strings.Join(l.working, ", "), l.working...); err != nil {
+			return err
+		}
+	}
+	for _, d := range l.moved {
+		if err := h.ChangeByScript(ctx, "removed the data of an interrupted move in "+d.Path, hostdata.Delete(d)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *Removal) keep(h *engine.Host, l leftovers) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.leftovers[h.Name] = l
+}
+
+// Kept returns the data that stays although Data is set, in the order of the hosts.
+func (r *Removal) Kept() (all []hostdata.Kept) {
+	for _, h := range r.Hosts {
+		all = append(all, r.leftovers[h.Name].kept...)
+	}
+	return all
+}

@@ -1,0 +1,76 @@
+package restore
+
+import (
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"muster/provision/archive"
+	"muster/provision/internal/collector"
+	"muster/provision/internal/engine"
+)
+
+// findLast determines the cluster that the restore replaces. If all hosts are new, the ledger may be lost
+// or outdated, too. The continuous backup then says which cluster that was, and where it ran.
+func (s *Restore) findLast(seen *collector.Result) {
+	if s.Copy.Is {
+		return
+	}
+	for _, h := range s.Hosts {
+		if id := h.Facts.Record.ClusterID; id != "" && !seen.Ledger.Ended(id) {
+			s.replaced().last = id
+			return
+		}
+	}
+	span, found := lastSpan(seen.Spans(), s.Source)
+	if !found || seen.Ledger.Ended(span.Cluster) || !s.owns(span, seen) {
+		return
+	}
+	s.replaced().last = span.Cluster
+	past := &s.replaced().past
+	past.addClusters(span.Cluster)
+	for endpoint := range strings.SplitSeq(span.Endpoints, ",") {
+		at, err := url.Parse(endpoint)
+		if err != nil || at.Host == "" {
+			continue
+		}
+		m := Member{ClusterID: span.Cluster, Name: at.Hostname(), ClientURL: endpoint} // the backup has no names
+		if same := s.Only(func(h *engine.Host) bool { return h.Want.Member.ClientURL == endpoint }); len(same) > 0 {
+			m.Name = same[0].Name
+		}
+		// An outdated ledger has this machine in an earlier cluster, under which status would not find it.
+		if known := slices.IndexFunc(past.Members, func(other Member) bool { return other.ClientURL == endpoint }); known >= 0 {
+			past.Members[known].ClusterID = span.Cluster
+		}
+		past.addMember(m)
+	}
+}
+
+// lastSpan returns the end of the history of a source, or of the one that has replaced it.
+func lastSpan(spans []archive.Span, source Source) (last archive.Span, found bool) {
+	if source.History == "" && source.ClusterID == "" { // a snapshot without its manifest
+		if ends := archive.Candidates(spans, time.Time{}); len(ends) == 1 {
+			return ends[0], true
+		}
+		return last, false
+	}
+	for _, span := range spans { // the oldest first
+		isSource := span.Name() == source.History || (source.History == "" && span.Cluster == source.ClusterID)
+		continues := found && (span.Name() == last.Name() || span.From.Equal(last.Replaced))
+		if isSource || continues {
+			last, found = span, true
+		}
+	}
+	return last, found
+}
+
+// owns reports whether the cluster of the inventory has written a span. A drill under another name reads the
+// backup of its original, whose machines must stay on.
+func (s *Restore) owns(span archive.Span, seen *collector.Result) bool {
+	const withoutFlag = "etcd-cluster" // the token of a static pod that has joined
+	if span.Token == "" || span.Token == withoutFlag {
+		return len(seen.Workstation.CAs) > 0 // such a drill has its own certificate directory
+	}
+	return span.Token == s.Cluster.Token
+}

@@ -1,0 +1,3 @@
+// Package partialrestore tests partial restores beside a real kube-apiserver and controller manager.
+// make test-partial-restore runs it.
+package partialrestore
