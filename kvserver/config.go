@@ -120,7 +120,6 @@ type Config struct {
 	// CompareMembers compares the keys with those of the other members every CompactHashCheckTime, and stops this member if its own are wrong.
 	CompareMembers bool
 	// CompressRaftLog compresses the entries of the raft log, on disk and between the members that have it.
-	// Earlier releases refuse the data directory until the member has started without it.
 	CompressRaftLog bool
 	// LimitGrowth refuses the growth of a resource that is about to fill the quota.
 	LimitGrowth bool

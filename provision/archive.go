@@ -217,7 +217,7 @@ func holdState(ctx context.Context, cluster *inventory.Cluster, o Options, want 
 		return nil
 	}
 	err := withReachable(ctx, "restore", cluster, o, func(s *converge.State) error {
-		if len(s.Absent) > 0 || !datasource.CanBuild(ctx, s) {
+		if len(s.Absent) > 0 || !datasource.CanBuild(s.Hosts) {
 			return nil
 		}
 		if err := s.Lock(ctx); err != nil {

@@ -150,8 +150,8 @@ func awaitOld(ctx context.Context, a *restore.Abort, report *AbortReport) error 
 	hasNoMember := func(h *engine.Host) bool {
 		return h.Facts.Data != actual.DataFilled || h.Serving.PeerURL != h.Want.Member.PeerURL
 	}
-	// A recovery has stopped the members before it looked, and releases up to 0.8.0 do not record that.
-	hadNoQuorum := !a.Begun.Served && !a.Begun.Recovers && a.Begun.Members != ""
+	// A recovery has stopped the members before it looked.
+	hadNoQuorum := !a.Begun.Served && !a.Begun.Recovers && a.Begun.Snapshot != ""
 	if hadNoQuorum || len(s.Absent) > 0 || slices.ContainsFunc(s.Hosts, hasNoMember) {
 		return nil
 	}

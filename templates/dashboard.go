@@ -120,14 +120,6 @@ func (p panel) forCluster() Panel {
 	return p.Panel
 }
 
-// Panels are those of the dashboard for musterd, in their order.
-func Panels() (all []Panel) {
-	for _, p := range slices.Concat(answers(), graphs()) {
-		all = append(all, p.forCluster())
-	}
-	return all
-}
-
 // The sizes of panels, on a grid with 24 columns.
 const columns, answerHeight, graphWidth, graphHeight = 24, 4, 12, 8
 

@@ -256,9 +256,9 @@ func TestDashboardCountsOnlyMembers(t *testing.T) {
 	}
 	text += "  promql_expr_test:\n"
 	want := map[string]int{"Members that may fail": 1, "Next certificate ends in": 6*3600 - 60}
-	for _, p := range Panels() {
+	for _, p := range answers() {
 		if value, checked := want[p.Title]; checked {
-			query := strings.ReplaceAll(p.Query, "$cluster", "etcd")
+			query := strings.ReplaceAll(p.forCluster().Query, "$cluster", "etcd")
 			text += fmt.Sprintf("  - {expr: %q, eval_time: 1m, exp_samples: [{labels: '{}', value: %d}]}\n", query, value)
 			delete(want, p.Title)
 		}

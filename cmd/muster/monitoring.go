@@ -56,12 +56,8 @@ that its certificate is due.
 It replaces only files that are as muster has written them. It keeps those that you
 have changed. If another file of yours has one of these names, it writes nothing.
 
-The key of Prometheus gives access to metrics and health only. Members of older releases
-refuse it, so run muster apply first. etcd cannot restrict a key: with etcd as
-server.binary the key has full access, and the command warns.
-
-Keys that older releases of this command wrote have full access. To retire them, run
-muster certs rotate-ca, and then this command again.`,
+The key of Prometheus gives access to metrics and health only. etcd cannot restrict a
+key: with etcd as server.binary the key has full access, and the command warns.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return usage.Error(errors.New("monitoring needs one directory"), "pass a directory to write to")
@@ -238,9 +234,6 @@ func (a *app) monitoringFiles(ctx context.Context, cluster *inventory.Cluster) (
 	pair, _, err := store.Monitoring(ctx, provision.CertificateSpec(cluster))
 	if err != nil {
 		return nil, nil, err
-	}
-	if cluster.PKI.External {
-		fmt.Fprintf(a.err, "warning: members of cluster %s that run an older release give the key of Prometheus access to all data, because your CA has signed it\nhint: run muster apply before you hand out the key\n", cluster.Name)
 	}
 	return store, pki.ExportOf(store.Trusted(), monitoringClient, pair), nil
 }

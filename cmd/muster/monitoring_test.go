@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"net"
 	"net/http"
 	"net/url"
@@ -48,12 +49,22 @@ func (w *workstation) monitored(t *testing.T) {
 	}
 	defer prometheus.Wait()
 	defer prometheus.Process.Kill()
-	for _, panel := range templates.Panels() {
+	var dashboard struct {
+		Panels []struct {
+			Title   string
+			Targets []struct{ Expr string }
+		}
+	}
+	model, err := templates.Monitoring{}.Dashboard()
+	if err := errors.Join(err, json.Unmarshal(model, &dashboard)); err != nil || len(dashboard.Panels) < 10 {
+		t.Fatalf("the dashboard has %d panels: %v", len(dashboard.Panels), err)
+	}
+	for _, panel := range dashboard.Panels {
 		// These need a failure, requests or a backup.
-		if strings.Contains(panel.Title, "backup") || strings.Contains(panel.Query, "grpc_server_handled_total") {
+		if strings.Contains(panel.Title, "backup") || strings.Contains(panel.Targets[0].Expr, "grpc_server_handled_total") {
 			continue
 		}
-		query := strings.ReplaceAll(panel.Query, "$cluster", "practice")
+		query := strings.ReplaceAll(panel.Targets[0].Expr, "$cluster", "practice")
 		for deadline := time.Now().Add(time.Minute); !hasData(address, query); <-time.After(100 * time.Millisecond) {
 			if time.Now().After(deadline) {
 				t.Errorf("%s: there is no data for %s", panel.Title, query)

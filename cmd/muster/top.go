@@ -50,7 +50,7 @@ snapshot, a time of the continuous backup (--at), an etcd that a unit or a
 static pod runs (--host), and any other etcd (--endpoints). A note says what
 the source cannot tell.
 
-etcd and earlier releases of musterd cannot list the sizes of their keys. From them top
+etcd cannot list the sizes of its keys. From it top
 copies a snapshot to the directory for temporary files (TMPDIR), and deletes it.`,
 		Example: `  muster top
   muster top --watch

@@ -171,7 +171,6 @@ func TestTop(t *testing.T) {
 	t.Parallel()
 	for name, program := range map[string]func(testing.TB) string{
 		"musterd": func(t testing.TB) string { return processes.Musterd(t) },
-		"191a323": func(t testing.TB) string { return processes.Released(t, "191a3233d65c1e6df498e79de38fc4be43c74638") },
 		"etcd":    processes.Etcd,
 	} {
 		t.Run(name, func(t *testing.T) {

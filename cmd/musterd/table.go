@@ -76,7 +76,7 @@ func (o *options) memberRows() []row {
 			usage: "Lock the memory pages of the database in RAM.", noEffect: "the database has its own cache and is not mapped into memory"},
 		{name: "quota-backend-bytes", value: signed{&c.QuotaBackendBytes},
 			usage: "Maximum amount of data in the database in bytes; writes are refused above it. 0 means 2 GiB, a negative value means no limit."},
-		{name: "compress-raft-log", value: boolean{&c.CompressRaftLog}, usage: "Compress the raft log, on disk and between the members that have this flag. Start once without it before you go back to musterd 0.3.0."},
+		{name: "compress-raft-log", value: boolean{&c.CompressRaftLog}, usage: "Compress the raft log, on disk and between the members that have this flag."},
 		{name: "auto-disarm-nospace", value: boolean{&c.AutoDisarmNoSpace}, usage: "Let kube-apiserver compact under the alarm NOSPACE, and disarm the alarm when there is space again. The default is true if the environment has " + autoDisarmDefault + "."},
 		{name: "limit-growth", value: boolean{&c.LimitGrowth}, usage: "Shortly before the quota, refuse only the growth of the resource that is filling it."},
 		{name: "hand-over-when-slow", value: boolean{&c.HandOverWhenSlow}, usage: "Give up leadership when this member is much slower than a quorum of the others. The default is true if the environment has " + handOverDefault + "."},

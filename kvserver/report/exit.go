@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"strings"
 )
 
 // Reason is the code for the cause of an exit. musterd adds it to its error line.
@@ -35,21 +34,12 @@ func WithCode(err error) error {
 	return err
 }
 
-var (
-	reasonCode = regexp.MustCompile(`\(reason=([a-z-]+)\)`)
-	// earlierDamage has the words of the releases without reason codes.
-	earlierDamage = regexp.MustCompile(`is damaged|the data of this member is corrupt|cannot read the raft log|has data, but its .* is missing|but no member\.json|no marker\.`)
-)
+var reasonCode = regexp.MustCompile(`\(reason=([a-z-]+)\)`)
 
 // ReasonIn returns the reason in the line with which a member has ended, or "".
 func ReasonIn(line string) Reason {
-	switch code := reasonCode.FindStringSubmatch(line); {
-	case code != nil:
+	if code := reasonCode.FindStringSubmatch(line); code != nil {
 		return Reason(code[1])
-	case earlierDamage.MatchString(line):
-		return Damaged
-	case strings.Contains(line, "its data directory is empty now"):
-		return Emptied
 	}
 	return ""
 }

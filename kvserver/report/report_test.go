@@ -46,7 +46,7 @@ func TestReasonDoesNotDependOnTheWords(t *testing.T) {
 		fmt.Errorf("start: %w", Damaged.Wrap(io.EOF)):  Damaged,
 		Damaged.Wrap(Emptied.Wrap(io.EOF)):             Damaged,
 		Emptied.Wrap(errors.New("nothing is damaged")): Emptied,
-		errors.New("member.json: the file is damaged"): Damaged,
+		errors.New("member.json: the file is damaged"): "",
 		io.EOF: "",
 	} {
 		if got := ReasonIn("error: " + WithCode(err).Error()); got != want {

@@ -79,8 +79,6 @@ func (r Reader) SaveOf(ctx context.Context, span Span, at time.Time, file string
 	var flags []string
 	if span.History != "" {
 		flags = []string{"--history", span.History}
-	} else if span.Cluster != "" && (at.IsZero() || at.After(span.To)) { // an earlier release chooses by time
-		at = span.To
 	}
 	if !at.IsZero() {
 		flags = append(flags, "--at", at.Format(time.RFC3339Nano))
@@ -88,9 +86,6 @@ func (r Reader) SaveOf(ctx context.Context, span Span, at time.Time, file string
 	state := &State{}
 	if err := r.run(ctx, state, flags, "save", file); err != nil {
 		return state, err
-	}
-	if span.Cluster != "" && state.Cluster != span.Cluster {
-		return state, hint.Add(fmt.Errorf("this musterd cannot read history %s, because %s was written at the same time", span.Name(), state.Cluster), "use the musterd of this release")
 	}
 	state.History = cmp.Or(state.History, state.Cluster)
 	return state, nil

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
 	"math/rand/v2"
@@ -15,6 +16,7 @@ import (
 	"golang.org/x/crypto/ssh"
 	"gopkg.in/yaml.v3"
 
+	"muster/provision/base/durable"
 	"muster/provision/hint"
 	"muster/provision/inventory"
 )
@@ -170,11 +172,10 @@ func (r record) save(dir string) error {
 
 // replaceFile writes a file on the workstation, which no reader sees incomplete.
 func replaceFile(name string, data []byte) error {
-	next := name + ".next"
-	if err := os.WriteFile(next, data, 0o600); err != nil {
+	return durable.WriteFile(name, 0o600, func(w io.Writer) error {
+		_, err := w.Write(data)
 		return err
-	}
-	return os.Rename(next, name)
+	})
 }
 
 // writeInventory leaves an existing inventory alone, because it may have been edited.

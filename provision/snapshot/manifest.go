@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -86,18 +87,8 @@ func (m *Manifest) write() error {
 	if err != nil {
 		return fmt.Errorf("write the manifest of the snapshot: %w", err)
 	}
-	path := manifestPath(m.Path)
-	part := filepath.Join(filepath.Dir(path), "."+filepath.Base(path)+partSuffix)
-	f, err := os.OpenFile(part, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, fileMode)
-	if err != nil {
-		return fmt.Errorf("write the manifest of the snapshot: %w", err)
-	}
-	_, err = f.Write(append(text, '\n'))
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return fmt.Errorf("write the manifest of the snapshot: %w", errors.Join(err, os.Remove(part)))
-	}
-	if err := os.Rename(part, path); err != nil {
-		return fmt.Errorf("write the manifest of the snapshot: %w", err)
-	}
-	return durable.SyncDir(filepath.Dir(path))
+	return durable.WriteFile(manifestPath(m.Path), fileMode, func(w io.Writer) error {
+		_, err := w.Write(append(text, '\n'))
+		return err
+	})
 }

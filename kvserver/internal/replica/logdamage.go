@@ -11,7 +11,7 @@ import (
 
 // reopenLog opens the log, and finds damage in the entries that the database has and raft would read.
 func (r *Replica) reopenLog(dir string, had uint64) error {
-	if err := r.convertLog(dir, had); err != nil {
+	if err := r.markCompressed(); err != nil {
 		return err
 	}
 	log, err := raftlog.Reopen(dir, r.config.files, had, hashicorpLogger("log", r.logger), r.failWrite)

@@ -1,27 +1,11 @@
 package replica
 
-import (
-	"fmt"
-
-	"muster/kvserver/hint"
-	"muster/kvserver/internal/replica/internal/raftlog"
-)
-
-// convertLog makes the data directory agree with Config.CompressLog, before the log is opened. The
-// identity has compressedFormat whenever the log can have a compressed entry, so that earlier releases
-// refuse the directory before they vote or pass such an entry on.
-func (l *local) convertLog(dir string, had uint64) error {
-	switch {
-	case l.config.CompressLog == (l.identity.Format == compressedFormat):
+// markCompressed gives the identity compressedFormat before the log can get a compressed entry. The format stays
+// after a start without Config.CompressLog, because the log keeps those entries until it is cut.
+func (l *local) markCompressed() error {
+	if !l.config.CompressLog || l.identity.Format == compressedFormat {
 		return nil
-	case l.config.CompressLog:
-		l.identity.Format = compressedFormat
-	default:
-		l.logger.Info("rewriting the raft log without compression")
-		if err := raftlog.Decompress(l.ctx, dir, l.config.files, had, hashicorpLogger("log", l.logger)); err != nil {
-			return hint.Add(fmt.Errorf("rewrite the raft log without compression: %w", err), "pass --compress-raft-log to keep the log as it is")
-		}
-		l.identity.Format = identityFormat
 	}
+	l.identity.Format = compressedFormat
 	return l.identity.save(l.config.disk, l.config.Dir)
 }

@@ -3,9 +3,7 @@ package replica
 import (
 	"bytes"
 	"fmt"
-	"log/slog"
 	"math"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -16,14 +14,13 @@ import (
 	"muster/kvserver/internal/replica/internal/compressed"
 	"muster/kvserver/internal/replica/internal/raftlog"
 	"muster/kvserver/internal/store/machine"
-	"muster/kvserver/test/support/testlog"
 )
 
 var compressible = strings.Repeat("value ", 500)
 
 func compressLog(config *Config) { config.CompressLog = true }
 
-// compressedEntries reads the log of a stopped member as an earlier release does.
+// compressedEntries reads the log of a stopped member without expanding its entries.
 func compressedEntries(t *testing.T, dir string) (count int) {
 	t.Helper()
 	log, err := wal.Open(filepath.Join(dir, "log"))
@@ -61,7 +58,8 @@ func TestOnlyMembersThatAgreeGetCompressedEntries(t *testing.T) {
 	write()
 	back := c.follower()
 	c.stop(back)
-	if compressedEntries(t, c.members[back].config.Dir) == 0 {
+	before := compressedEntries(t, c.members[back].config.Dir)
+	if before == 0 {
 		t.Error("the follower has no compressed entry")
 	}
 	for range 2 * recentEntries { // the leader reads most of them from its disk
@@ -75,8 +73,42 @@ func TestOnlyMembersThatAgreeGetCompressedEntries(t *testing.T) {
 		t.Errorf("the member has the value %.20q, and differs from %x", m.value("missed"), m.Conflicts())
 	}
 	c.stop(back)
-	if n := compressedEntries(t, c.members[back].config.Dir); n > 0 {
-		t.Errorf("the member without compression has %d compressed entries", n)
+	if n := compressedEntries(t, c.members[back].config.Dir); n != before {
+		t.Errorf("the member without compression has %d compressed entries, and had %d", n, before)
+	}
+}
+
+// The follower has never agreed to compressed entries, and gets them from the disk of a leader that no longer compresses.
+func TestLeaderWithoutCompressionSendsItsOldEntriesPlain(t *testing.T) {
+	c := startCluster(t, 3, compressLog)
+	leader, behind := c.leader(), c.follower()
+	other := 3 - leader - behind
+	c.stop(behind)
+	before := compressedEntries(t, c.members[behind].config.Dir)
+	const keys = 2 * recentEntries
+	for i := range keys {
+		c.put(leader, fmt.Sprint("k", i), compressible)
+	}
+	c.stop(leader)
+	c.stop(other)
+	if n := compressedEntries(t, c.members[leader].config.Dir); n < keys {
+		t.Fatalf("the leader has only %d compressed entries", n)
+	}
+	for _, i := range []int{leader, behind} { // only the former leader has the log to win
+		c.members[i].config.CompressLog = false
+		c.start(i)
+	}
+	c.awaitReady(behind)
+	c.put(behind, "later", compressible)
+	c.linearize(behind)
+	for i := range keys {
+		if c.members[behind].value(fmt.Sprint("k", i)) != compressible {
+			t.Fatalf("key %d is lost", i)
+		}
+	}
+	c.stop(behind)
+	if n := compressedEntries(t, c.members[behind].config.Dir); n != before {
+		t.Errorf("the follower has %d compressed entries, and had %d", n, before)
 	}
 }
 
@@ -105,60 +137,5 @@ func TestCompressedLogIsReadAsPlainEntries(t *testing.T) {
 	_, salvaged, err := InspectReplayed(m.config.Dir, filepath.Join(t.TempDir(), "copy"), m.config.Logger)
 	if err != nil || salvaged.Tip() != applied {
 		t.Errorf("salvaged %+v, applied %+v: %v", salvaged.Tip(), applied, err)
-	}
-}
-
-func TestEveryCrashPointOfDecompression(t *testing.T) {
-	const keys = 20
-	testlog.SmallSegments(t)
-	c := newCluster(t, 1, compressLog, func(config *Config) {
-		config.Logger = slog.New(slog.DiscardHandler)
-	})
-	m := c.members[0]
-	recorder := record(t, &m.config)
-	c.start(0)
-	c.awaitReady(0)
-	for i := range keys {
-		c.put(0, fmt.Sprint("k", i), compressible)
-	}
-	stopped := &local{config: m.config, logger: m.config.Logger, ctx: t.Context()}
-	c.stop(0)
-	identity, err := LoadIdentity(m.config.Dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	begin := recorder.Len()
-	stopped.identity, stopped.config.CompressLog = *identity, false
-	if err := stopped.convertLog(filepath.Join(m.config.Dir, "log"), 0); err != nil {
-		t.Fatal(err)
-	}
-
-	random := seededRandom(t)
-	m.config.disk, m.config.files, m.config.CompressLog = nil, nil, false
-	for replay := recorder.Replay(); replay.Next(); {
-		if replay.At() < begin {
-			continue
-		}
-		for _, kind := range kindsAt(5 * replay.At()) { // at least one at each point
-			dir, at := t.TempDir(), fmt.Sprintf("%v at crash point %d", kind, replay.At())
-			if err := replay.Write(dir, kind, random); err != nil {
-				t.Fatal(err)
-			}
-			m.config.Dir = filepath.Join(dir, "m0")
-			if err := c.tryStart(0); err != nil {
-				t.Fatalf("%s: %v", at, err)
-			}
-			c.awaitReady(0)
-			for i := range keys {
-				if m.value(fmt.Sprint("k", i)) != compressible {
-					t.Fatalf("%s: key %d is lost", at, i)
-				}
-			}
-			c.stop(0)
-			if identity, err := LoadIdentity(m.config.Dir); err != nil || identity.Format != identityFormat || compressedEntries(t, m.config.Dir) > 0 {
-				t.Fatalf("%s: an earlier release cannot open the data: %v", at, err)
-			}
-			os.RemoveAll(dir)
-		}
 	}
 }

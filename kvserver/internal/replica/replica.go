@@ -63,8 +63,7 @@ type Config struct {
 	Dir string
 	// LogDir is where the raft log of a new member goes; empty is in Dir.
 	LogDir string
-	// CompressLog lets this member compress batches as the leader, and store compressed ones. Earlier
-	// releases refuse the data directory until the member has started without it.
+	// CompressLog lets this member compress batches as the leader, and store compressed ones.
 	CompressLog bool
 	// files has the raft log, and disk everything else; nil is the operating
 	// system's.

@@ -12,9 +12,6 @@ import (
 	"muster/kvserver/test/support/wait"
 )
 
-// withoutTheFlag is a release that does not know --auto-disarm-nospace.
-const withoutTheFlag = "191a3233d65c1e6df498e79de38fc4be43c74638"
-
 // compactorTxn is the write of kube-apiserver's compactor, if the key is compact_rev_key.
 func compactorTxn(key string, version int64, value []byte) *pb.TxnRequest {
 	return &pb.TxnRequest{
@@ -24,22 +21,18 @@ func compactorTxn(key string, version int64, value []byte) *pb.TxnRequest {
 	}
 }
 
-// m0 has the flag, m1 does not, and m2 is of an earlier release. Each is the leader in turn.
+// m0 has the flag, and the others do not. Each is the leader in turn.
 func TestFullQuotaEndsInAMixedCluster(t *testing.T) {
 	const key = "compact_rev_key"
 	ctx := t.Context()
-	c := processes.StartCluster(t, processes.Released(t, withoutTheFlag), 3, "--quota-backend-bytes=4000000")
-	c.Binary = processes.Musterd(t)
+	c := processes.StartCluster(t, processes.Musterd(t), 3, "--quota-backend-bytes=4000000")
 	var kv []pb.KVClient
 	var maintenance []pb.MaintenanceClient
 	for i, m := range c.Members {
+		t.Setenv("MUSTERD_AUTO_DISARM_NOSPACE", fmt.Sprint(i == 0))
+		c.Kill(m)
+		c.Start(m)
 		conn := dial(t, m.ClientURL)
-		if i < 2 {
-			t.Setenv("MUSTERD_AUTO_DISARM_NOSPACE", fmt.Sprint(i == 0))
-			c.Kill(m)
-			c.Start(m)
-			conn = dial(t, m.ClientURL)
-		}
 		kv, maintenance = append(kv, pb.NewKVClient(conn)), append(maintenance, pb.NewMaintenanceClient(conn))
 	}
 	refused := func(err error) bool { return errors.Is(err, rpctypes.ErrGRPCNoSpace) }

@@ -9,7 +9,6 @@ import (
 	"muster/provision/internal/host/actual"
 	"muster/provision/internal/host/desired"
 	"muster/provision/internal/host/phase"
-	"muster/provision/internal/host/planning"
 	"muster/provision/inventory"
 	"muster/templates/shellword"
 )
@@ -24,10 +23,6 @@ func (s Target) Phase() phase.State {
 			continue
 		}
 		members := h.Facts.Restoring.Members
-		if members == "" && h.Facts.Restoring.Snapshot != "" { // up to 0.8.0 the new units come before the record
-			installed, _ := planning.BootstrapOf(h.Facts.Files[h.unit().Path].Text)
-			members = installed.InitialCluster
-		}
 		differ := members != "" && !slices.Equal(sorted(members), wanted)
 		hosts = append(hosts, phase.Host{Facts: h.Facts, OtherEtcd: runsOtherEtcd(&h), OtherMembers: differ})
 	}

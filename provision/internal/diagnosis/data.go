@@ -99,7 +99,7 @@ func dataOf(h Host) data {
 	return data{state: intact}
 }
 
-// uncodedDamage has the words for data that is of no use to its member: those of etcd, and of musterd before 0.8.0.
+// uncodedDamage has the words of etcd for data that is of no use to its member.
 var uncodedDamage = regexp.MustCompile(`object size mismatch|invalid database|checksum error|crc mismatch|\bwal: |failed to (open|read) WAL|` +
 	`failed to recover v3 backend|failed to find database snapshot|raft log corrupted|has already been bootstrapped|` +
 	`database file \(.*\) of the backend is missing|permanently removed from the cluster|\.wal\.broken|` +

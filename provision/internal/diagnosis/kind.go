@@ -99,9 +99,7 @@ func Kinds() (all []Kind) {
 
 // Has reports whether the findings with the code have one of some effects.
 func (c Code) Has(e Effect) bool {
-	return slices.ContainsFunc(table(), func(r rule) bool {
-		return slices.ContainsFunc(r.kinds, func(k Kind) bool { return k.Code == c && k.Effects&e != 0 })
-	})
+	return slices.ContainsFunc(Kinds(), func(k Kind) bool { return k.Code == c && k.Effects&e != 0 })
 }
 
 // Having returns the findings with one of some effects.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/provision/base/clock"
 	"muster/provision/base/keyname"
 	"muster/provision/hint"
 	"muster/provision/snapshot/kubeobject"
@@ -46,7 +47,7 @@ func (p *Plan) Apply(ctx context.Context, store *Store, journal *Journal, settle
 		err = cmp.Or(err, journal.append(0, r.count(rest, revisions, p.wanted)))
 		wave := rest[0].wave
 		if rest = rest[len(revisions):]; err == nil && len(rest) > 0 && rest[0].wave != wave {
-			err = pause(ctx, settle)
+			err = clock.Pause(ctx, settle)
 		}
 		if err != nil {
 			return nil, p.stopped(r, err)
@@ -115,7 +116,7 @@ func (p *Plan) verify(ctx context.Context, store *Store, settle time.Duration, r
 	if len(objects) == 0 {
 		return nil
 	}
-	if err := pause(ctx, settle); err != nil {
+	if err := clock.Pause(ctx, settle); err != nil {
 		return err
 	}
 	found, err := store.get(ctx, objects)

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"muster/provision/base/clock"
 	"muster/provision/hint"
 )
 
@@ -69,7 +70,7 @@ func (s *Store) txn(ctx context.Context, request *pb.TxnRequest) ([]*pb.Response
 		}
 		s.hosts = append(s.hosts[1:], host)
 		if try%len(s.hosts) == 0 {
-			if err := pause(ctx, roundPause); err != nil {
+			if err := clock.Pause(ctx, roundPause); err != nil {
 				return nil, err
 			}
 		}
@@ -151,14 +152,5 @@ func (s *Store) each(ctx context.Context, prefix string, do func(*mvccpb.KeyValu
 		if !r.GetMore() {
 			return nil
 		}
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(d):
-		return nil
 	}
 }

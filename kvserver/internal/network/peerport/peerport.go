@@ -358,11 +358,7 @@ func (p *Port) handshake(raw net.Conn) (net.Conn, opening, error) {
 		_, _ = conn.Write([]byte(removedAnswer + "\n"))
 		return nil, line, fmt.Errorf("member %x was removed from the cluster", line.from)
 	case line.protocol != Join && line.cluster != p.config.Cluster && p.config.Replaces != nil && p.config.Replaces(line.cluster):
-		answer := replacedAnswer
-		if !line.introduces { // an earlier release stops only for this answer
-			answer = removedAnswer
-		}
-		_, _ = conn.Write([]byte(answer + "\n"))
+		_, _ = conn.Write([]byte(replacedAnswer + "\n"))
 		return nil, line, hint.Add(fmt.Errorf("member %x belongs to cluster %x, which this cluster has replaced", line.from, line.cluster), "turn its machine off")
 	case unauthorized != nil: // the client has a certificate of the CA, so it may learn the reason
 		err = unauthorized

@@ -38,7 +38,7 @@ type Member struct {
 	peerURL    string // that they know
 	initial    string
 	joins      bool
-	compresses bool // its log, while it runs Options.Binary
+	compresses bool // its log
 
 	mu      sync.Mutex
 	binary  string
@@ -153,15 +153,10 @@ func (m *Member) launch() (exited chan struct{}, err error) {
 	if m.cluster.Simulated() {
 		return m.launchSimulated(log)
 	}
-	binary, newest := m.binary, m.cluster.options.Binary
-	goesBack := binary != newest && m.hasCompressedLog()
-	if goesBack {
-		binary = newest
-	}
-	process := exec.Command(binary, m.arguments()...)
+	process := exec.Command(m.binary, m.arguments()...)
 	process.Env = append(os.Environ(), "MUSTERD_AUTO_DISARM_NOSPACE=true", "MUSTERD_HAND_OVER_WHEN_SLOW=true", "MUSTERD_REDIRECT_WHEN_SLOW=true", "MUSTERD_COMPARE_MEMBERS=true")
-	if m.compresses && m.binary == newest {
-		process.Env = append(process.Env, compressLog)
+	if m.compresses {
+		process.Env = append(process.Env, "ETCD_COMPRESS_RAFT_LOG=true")
 	}
 	process.Stdout, process.Stderr = log, log
 	process.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -175,9 +170,6 @@ func (m *Member) launch() (exited chan struct{}, err error) {
 		_ = log.Close()
 		close(exited)
 	}()
-	if goesBack {
-		go m.endWhenDecompressed(process, exited)
-	}
 	return exited, nil
 }
 

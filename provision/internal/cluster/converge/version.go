@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"muster/provision/internal/engine"
-	"muster/provision/internal/host/supervisor"
+	"muster/provision/internal/host/hostdata"
 	"muster/provision/remote"
 )
 
@@ -48,7 +48,7 @@ func etcdVersionBy(ctx context.Context, h *engine.Host, ask remote.Command) (str
 func AskVersion(h *engine.Host) remote.Command {
 	c := remote.Command{Label: "read the version of the server", Script: `"$1" --version`, Args: []string{ProgramPath(h, ServerProgram)}}
 	if h.Unit().IsPod() {
-		c.Functions, c.Script, c.Args = supervisor.ImageFunctions, `image_run "$1" etcd --version`, []string{h.Want.Image}
+		c.Functions, c.Script, c.Args = hostdata.ImageFunctions, `image_run "$1" etcd --version`, []string{h.Want.Image}
 	}
 	return c
 }

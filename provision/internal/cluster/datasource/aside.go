@@ -89,11 +89,7 @@ func (r *Reader) inspectFirst(ctx context.Context, s *converge.State, h *engine.
 	if _, err := r.Program(ctx, s, h); err != nil {
 		return formerData{}, err
 	}
-	args := []string{result.Stdout}
-	program, err := s.Programs.Find(ctx, converge.ServerProgram, "", h.Facts.Architecture())
-	if err == nil && isAtLeast(program.Content(), firstWithKeepFree) {
-		args = slices.Insert(args, 0, fmt.Sprint("--keep-free=", sparedBytes(h)))
-	}
+	args := []string{fmt.Sprint("--keep-free=", sparedBytes(h)), result.Stdout}
 	data, err := r.salvage(ctx, h, args...)
 	if err != nil {
 		return formerData{}, err

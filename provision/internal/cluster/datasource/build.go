@@ -1,18 +1,16 @@
 package datasource
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/coreos/go-semver/semver"
 
 	"muster/kvserver/report"
 	"muster/provision/internal/cluster/converge"
@@ -22,35 +20,8 @@ import (
 )
 
 // CanBuild reports whether all hosts get a musterd that starts with a store which was built before.
-func CanBuild(ctx context.Context, s *converge.State) bool {
-	checked := map[*remote.Payload]bool{}
-	for _, h := range s.Hosts {
-		if h.Server.Binary != "" {
-			return false
-		}
-		program, err := s.Programs.Find(ctx, converge.ServerProgram, "", h.Facts.Architecture())
-		if err != nil { // the preflight reports it
-			return false
-		}
-		if checked[program] {
-			continue
-		}
-		if checked[program] = true; !isAtLeast(program.Content(), firstWithPrepare) {
-			return false
-		}
-	}
-	return true
-}
-
-// The minor versions of musterd that have added prepare, and salvage --keep-free.
-const firstWithPrepare, firstWithKeepFree = 7, 8
-
-// isAtLeast takes a program that is neither musterd nor etcd for a wrapper of this release.
-func isAtLeast(program []byte, firstMinor int64) bool {
-	if v, err := semver.NewVersion(report.ReleaseOfProgram(program)); err == nil {
-		return v.Major > 0 || v.Minor >= firstMinor
-	}
-	return !bytes.Contains(program, []byte("etcd Version"))
+func CanBuild(hosts []*engine.Host) bool {
+	return !slices.ContainsFunc(hosts, func(h *engine.Host) bool { return h.Server.Binary != "" })
 }
 
 // InUse has the host of a snapshot compute what a musterd counts for its quota after a restore that begins at a

@@ -152,7 +152,8 @@ func (t tools) Inspect(ctx context.Context, name string) (collector.Data, error)
 // CheckHosts refuses to rebuild a cluster on hosts that belong to another one, or with an inventory
 // that is older than the cluster.
 func CheckHosts(s *converge.State, r *collector.Result) error {
-	found, err := preflight.Examiner{Run: s.Run, Store: s.PKI}.Examine(s.Hosts, preflight.AsRoot(preflight.Mounted, preflight.OwnData, preflight.Record, preflight.StoreKeys))
+	found, err := preflight.Examiner{Run: s.Run, Store: s.PKI}.Examine(s.Hosts,
+		preflight.AsRoot(preflight.Mounted, preflight.OwnData, preflight.Record, preflight.Resumable, preflight.StoreKeys))
 	if err != nil {
 		return err
 	}

@@ -9,9 +9,6 @@ type Endpoints struct{ Client, Metrics string }
 func (e Endpoints) String() string { return e.Client + " " + e.Metrics }
 
 func parseEndpoints(text string) Endpoints {
-	client, metrics, ok := strings.Cut(strings.TrimSpace(text), " ")
-	if !ok { // an older version has left the mark
-		return Endpoints{}
-	}
+	client, metrics, _ := strings.Cut(strings.TrimSpace(text), " ")
 	return Endpoints{client, metrics}
 }

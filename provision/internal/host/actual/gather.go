@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/provision/internal/host/desired"
+	"muster/provision/internal/host/hostdata"
 	"muster/provision/internal/host/supervisor"
 	"muster/provision/remote"
 )
@@ -66,7 +67,7 @@ func Gather(ctx context.Context, host *remote.Host, want desired.Host, probe boo
 	functions += "certificates='" + certificateDir(want) + "'\n"
 	if want.Units[0].IsPod() {
 		tools, images = tools+podTools, "all"
-		functions += supervisor.ImageFunctions
+		functions += hostdata.ImageFunctions
 	}
 	args := []string{want.Member.DataDir, tools, want.Account.User, want.Account.Group, want.Paths.Record, "touch nothing", images}
 	if probe {

@@ -41,9 +41,7 @@ type Restoring struct {
 	// NewCA says that the restore has created the CA.
 	NewCA bool `json:"newCA,omitempty"`
 
-	// Releases up to 0.8.0 record none of the following fields.
-
-	// Members is the initial cluster of the new members.
+	// Members is the initial cluster of the new members. Releases up to 0.8.0 record neither it nor the following fields.
 	Members string `json:"members,omitempty"`
 	// Back is where the data of the last cluster that has served is kept. It differs from Aside if this
 	// restore has followed an interrupted one.

@@ -1,6 +1,16 @@
 package hostdata
 
-// ImageFunctions are the shell functions that supervisor.ImageFunctions lists.
+import _ "embed"
+
+// ImageFunctions are the functions for container images. Those of the server are
+// told by the repository of their name.
+//
+//	image_tool            the command that they need: ctr, or podman with CRI-O
+//	image_unusable        the socket of the kubelet's runtime, if they cannot give it an image
+//	image_facts           the names of the server's images that the runtime has
+//	image_import FILE NAME  has the runtime read an image from a tar archive
+//	image_run NAME COMMAND...  runs a command with the image's files
+//	image_tidy NAME       removes the server's images, but for this one
 //
 // containerd keeps the images of Kubernetes in a name space of its own. It is
 // told to keep ours even when nothing uses it: no registry could send it again.
@@ -17,88 +27,6 @@ package hostdata
 //
 // ctr unpacks an image for its own default snapshotter, which the host may lack. The runtime then unpacks it
 // for the snapshotter of the kubelet when it creates the container.
-const ImageFunctions = `image_flags() {
-	ps -C kubelet -o pid=,args= 2>/dev/null | grep "^ *$(systemctl show -p MainPID --value kubelet 2>/dev/null) " ||
-		cat /var/lib/kubelet/kubeadm-flags.env 2>/dev/null
-}
-image_settings() (
-	config=/var/lib/kubelet/config.yaml dropins='' last=''
-	for word in $1; do
-		case "$last $word" in
-		'--config '* | *' --config='*) config=${word#--config=} ;;
-		'--config-dir '* | *' --config-dir='*) dropins=${word#--config-dir=} ;;
-		esac
-		last=$word
-	done
-	for file in /var/lib/kubelet/instance-config.yaml "$config" ${dropins:+"$dropins"/*.conf}; do
-		cat "$file" 2>/dev/null || continue
-		printf '\n%s\n' ---
-	done
-)
-image_socket() (
-	flags=$(image_flags) || true
-	{ image_settings "$flags"; echo "$flags"; } |
-		grep -v '^ *#' | grep -Eo '(containerRuntimeEndpoint"?: *|--container-runtime-endpoint[= ])[^ ,}]+' |
-		tail -n 1 | grep -Eo '/[^/][^"'\'']*'
-)
-image_tool() {
-	case $(image_socket) in
-	*/crio.sock) echo podman ;;
-	'') if [ -S /run/crio/crio.sock ] && ! [ -S /run/containerd/containerd.sock ]; then echo podman; else echo ctr; fi ;;
-	*) echo ctr ;;
-	esac
-}
-image_ctr() (
-	socket=$(image_socket)
-	case $socket in
-	'' | */cri-dockerd.sock | */dockershim.sock) ctr -n k8s.io "$@" ;;
-	*) ctr -a "$socket" -n k8s.io "$@" ;;
-	esac
-)
-image_unusable() (
-	socket=$(image_socket)
-	case $socket in
-	'' | */crio.sock | /run/containerd/containerd.sock | /var/run/containerd/containerd.sock) ;;
-	*/cri-dockerd.sock | */dockershim.sock) echo "$socket" ;;
-	*) image_ctr images ls -q >/dev/null 2>&1 || echo "$socket" ;;
-	esac
-)
-image_facts() {
-	case $(image_tool) in
-	podman) unshare -m podman images --format '{{.Repository}}:{{.Tag}}' ;;
-	*) image_ctr images ls -q ;;
-	esac 2>/dev/null | grep '^muster\.local/etcd:'
-}
-image_import() {
-	case $(image_tool) in
-	podman) unshare -m podman load -q -i "$1" >/dev/null && unshare -m podman image exists "$2" ;;
-	*)
-		{ image_ctr images import "$1" || image_ctr images import --no-unpack "$1"; } >/dev/null &&
-			image_ctr images label "$2" io.cri-containerd.pinned=pinned >/dev/null
-		;;
-	esac
-}
-image_run() (
-	image=$1
-	shift
-	case $(image_tool) in
-	podman)
-		image=$image unshare -m sh -c '
-			root=$(podman image mount "$image") && chroot "$root" "$@"
-			status=$?
-			podman image unmount "$image" >/dev/null 2>&1
-			exit "$status"' sh "$@"
-		;;
-	*) image_ctr run --rm "$image" "muster-$$" "$@" || image_ctr run --rm --snapshotter native "$image" "muster-$$-native" "$@" ;;
-	esac
-)
-image_tidy() {
-	image_facts | while read -r name; do
-		[ "$name" != "$1" ] || continue
-		case $(image_tool) in
-		podman) unshare -m podman rmi "$name" >/dev/null 2>&1 || unshare -m podman untag "$name" "$name" ;; # a container that has ended may keep it
-		*) image_ctr images rm "$name" >/dev/null ;;
-		esac
-	done
-}
-`
+//
+//go:embed scripts/image.sh
+var ImageFunctions string

@@ -9,7 +9,7 @@ const (
 )
 
 // ImageWatcher is the script of the service. It ends when its file is removed.
-const ImageWatcher = `# Written by muster. Imports the archive $2 when the runtime lacks the image of the manifest $1.
+var ImageWatcher = `# Written by muster. Imports the archive $2 when the runtime lacks the image of the manifest $1.
 ` + ImageFunctions + `while [ -e "$0" ]; do
 	wanted=$(grep -so 'muster\.local/etcd:[^ ]*' "$1")
 	if [ -n "$wanted" ] && ! image_facts | grep -qxF "$wanted"; then

@@ -77,11 +77,6 @@ func hasAside(f actual.Facts, dir string) bool {
 	return slices.ContainsFunc(f.Aside, func(a actual.AsideData) bool { return path.Base(a.Path) == path.Base(dir) })
 }
 
-// IsRecovery also knows the records of releases before 0.7.0, by the directory of their snapshot.
-func IsRecovery(r actual.Restoring) bool {
-	return r.Recovers || (!r.Prepared && r.Members == "" && path.Base(path.Dir(r.File)) == "recover")
-}
-
 // StageOf returns what a host has of the restore.
 func (s State) StageOf(f actual.Facts) Stage {
 	filled := f.Data == actual.DataFilled

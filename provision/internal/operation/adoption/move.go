@@ -107,7 +107,7 @@ func (a *Adoption) Rehearse(ctx context.Context) error {
 // Preload has the hosts load the data while the old members take writes, so that only the later
 // changes are left for the pause.
 func (a *Adoption) Preload(ctx context.Context) error {
-	if a.toMove != nil || !datasource.CanBuild(ctx, a.State) {
+	if a.toMove != nil || !datasource.CanBuild(a.Hosts) {
 		return nil
 	}
 	saved, err := a.Members.SaveOnHost(ctx)

@@ -15,7 +15,7 @@ import (
 	"muster/provision/internal/engine"
 	"muster/provision/internal/etcd/etcdconfig"
 	"muster/provision/internal/host/desired"
-	"muster/provision/internal/host/supervisor"
+	"muster/provision/internal/host/hostdata"
 	"muster/provision/internal/step/oldetcd"
 	"muster/provision/remote"
 	"muster/templates/shellword"
@@ -41,7 +41,7 @@ func fetchOldImage(ctx context.Context, h *engine.Host) error {
 		return nil //nolint:nilerr // CheckReturn has looked for the file, and an interrupted run may have moved it back
 	}
 	result, err := h.Remote.Run(ctx, remote.Command{
-		Label: "look for the image " + pod.Image, Functions: supervisor.ImageFunctions, Script: oldImageScript, Args: []string{pod.Image},
+		Label: "look for the image " + pod.Image, Functions: hostdata.ImageFunctions, Script: oldImageScript, Args: []string{pod.Image},
 	})
 	if err != nil {
 		h.Warn("it is not known whether the node has the image of the old etcd: " + err.Error())

@@ -9,7 +9,6 @@ import (
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/desired"
 	"muster/provision/internal/host/hostdata"
-	"muster/provision/internal/host/supervisor"
 	"muster/provision/internal/operation/removal"
 	"muster/provision/internal/step/oldetcd"
 	"muster/provision/remote"
@@ -50,7 +49,7 @@ func uninstall(ctx context.Context, h *engine.Host, oldUnit string) error {
 		script += "systemctl stop " + path.Base(hostdata.ImageUnitPath) + " 2>/dev/null\nimage_tidy ''\n"
 	}
 	return h.ChangeByScript(ctx, "removed the binaries and units of muster", remote.Command{
-		Label: "remove the installed files", Functions: supervisor.ImageFunctions, Script: script + `rm -f -- "$@" && systemctl daemon-reload`, Args: paths,
+		Label: "remove the installed files", Functions: hostdata.ImageFunctions, Script: script + `rm -f -- "$@" && systemctl daemon-reload`, Args: paths,
 	})
 }
 

@@ -26,9 +26,9 @@ func (r *Recovery) Resume(ctx context.Context) error {
 	switch {
 	case state.Operation != phase.Restore:
 		return nil
-	case state.Phase == phase.Switched && !phase.IsRecovery(state.Record): // an ordinary cluster
+	case state.Phase == phase.Switched && !state.Record.Recovers: // an ordinary cluster
 		return nil
-	case !phase.IsRecovery(state.Record) || state.Record.Aborting: // its snapshot may be the wrong one
+	case !state.Record.Recovers || state.Record.Aborting: // its snapshot may be the wrong one
 		cause := fmt.Errorf("the restore that started at %s was interrupted after it had stopped the members",
 			state.Record.Begun.Local().Format(time.DateTime))
 		return engine.Local(hint.Add(cause, diagnosis.WaysOn(state.CanAbort, state.Record.Aborting)))
@@ -92,7 +92,7 @@ func (r *Recovery) Save(ctx context.Context) error {
 
 // saveCopy leaves the snapshot on its host if the hosts can build their stores from it.
 func (r *Recovery) saveCopy(ctx context.Context, host string) error {
-	if datasource.CanBuild(ctx, r.State) {
+	if datasource.CanBuild(r.Hosts) {
 		held, err := r.tools.Hold(ctx, r.State, host)
 		r.File = held.String()
 		return err

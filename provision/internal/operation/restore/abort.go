@@ -167,9 +167,6 @@ func (a *Abort) Forget(ctx context.Context) error {
 		if record.ClusterID == "" && phase.Back(h.Facts.Restoring) == "" {
 			return forgetNewMachine(ctx, h)
 		}
-		if record.Snapshot == a.Begun.Snapshot && record.ClusterID == "" { // up to 0.8.0 a restore keeps no copy of it
-			record.Snapshot, record.Began, record.Replaces = "", 0, ""
-		}
 		record.Aborted = phase.Identity(a.Begun)
 		return install.Record(ctx, h, record, fmt.Sprintf("recorded the end of the restore in %s", h.Want.Paths.Record))
 	})

@@ -41,7 +41,7 @@ sync "$2/member/snap"
 
 // fillScript puts it in place. What a start in between has created is no
 // member's of this cluster; it is kept all the same.
-const fillScript = hostdata.MoveFunctions + `dir=$1 new=$2 owner=$3 found=$4
+var fillScript = hostdata.MoveFunctions + `dir=$1 new=$2 owner=$3 found=$4
 if [ -e "$dir/member" ]; then put_aside "$dir" "$found"; fi
 mkdir -p "$dir"
 chown "$owner" "$dir"
@@ -88,8 +88,7 @@ func (s *Restore) Unpack(ctx context.Context, h *engine.Host, dir, owner, member
 // than the one that was there.
 type etcd struct {
 	*Restore
-	version  string
-	unpacked bool
+	version string
 }
 
 func (s *etcd) build(ctx context.Context, h *engine.Host) error {
@@ -104,16 +103,10 @@ func (s *etcd) build(ctx context.Context, h *engine.Host) error {
 			Args: []string{converge.ProgramPath(h, converge.ClientProgram), datasource.BuiltDir(h), ownerOf(h)},
 		})
 	}
-	s.unpacked = err == nil
 	return err
 }
 
 func (s *etcd) switchOver(ctx context.Context, h *engine.Host, retire func() error) error {
-	if !s.unpacked { // a program of an earlier release has no step Build
-		if err := s.build(ctx, h); err != nil {
-			return err
-		}
-	}
 	if err := retire(); err != nil {
 		return err
 	}

@@ -113,12 +113,7 @@ func (s *Restore) permitLoss(ctx context.Context) error {
 func (s *Restore) Begins() bool { return !s.plan().Inherits }
 
 func (s *Restore) pause() time.Duration {
-	const loadedPerSecond = 50 << 20
-	pause := datasource.SwitchTime(s.Hosts[0].Unit().IsPod())
-	if loadsAtStart := !s.plan().Builds && s.Hosts[0].Server.Binary == ""; loadsAtStart {
-		pause += time.Duration(s.Saved.Size/loadedPerSecond) * time.Second
-	}
-	return pause
+	return datasource.SwitchTime(s.Hosts[0].Unit().IsPod())
 }
 
 // mostAdvanced returns the state of the member with the highest revision; nil if none has answered.

@@ -79,7 +79,7 @@ func (s *Restore) takeOrigin(recorded *snapshot.Manifest) {
 // Open decides how the hosts get their data. Without a File, Source.File has the form HOST:PATH. That
 // snapshot is copied to the workstation only if the hosts cannot use it as it is.
 func (s *Restore) Open(ctx context.Context, identity string) (err error) {
-	s.supply().canBuild = datasource.CanBuild(ctx, s.State)
+	s.supply().canBuild = datasource.CanBuild(s.Hosts)
 	s.supply().built = make([]report.Prepared, len(s.Hosts))
 	s.replaced() // before the hosts use it in parallel
 	if s.File == "" {

@@ -71,7 +71,7 @@ func (s buildingMusterd) switchOver(ctx context.Context, h *engine.Host, retire 
 	return s.stage(ctx, h, "the new database", datasource.BuiltDir(h))
 }
 
-// loadingMusterd builds nothing: it loads the snapshot at its start, as all releases before 0.7.0 do.
+// loadingMusterd builds nothing: it loads the snapshot at its start. It is for a musterd in server.binary.
 type loadingMusterd struct{ *Restore }
 
 func (loadingMusterd) build(context.Context, *engine.Host) error { return nil }

@@ -11,7 +11,7 @@ import (
 
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/desired"
-	"muster/provision/internal/host/supervisor"
+	"muster/provision/internal/host/hostdata"
 	"muster/provision/plan"
 	"muster/provision/remote"
 )
@@ -106,7 +106,7 @@ func (p Programs) upload(ctx context.Context, h *engine.Host, changes []plan.Cha
 func importImage(ctx context.Context, h *engine.Host, image string) error {
 	i := slices.IndexFunc(h.Want.Binaries, func(b desired.Binary) bool { return b.Program == desired.ImageProgram })
 	err := h.ChangeByScript(ctx, "imported the image "+image, remote.Command{
-		Label: "import the image", Functions: supervisor.ImageFunctions, Script: `image_import "$1" "$2"`, Args: []string{h.Want.Binaries[i].Path, image},
+		Label: "import the image", Functions: hostdata.ImageFunctions, Script: `image_import "$1" "$2"`, Args: []string{h.Want.Binaries[i].Path, image},
 	})
 	if err == nil {
 		h.MarkImage(image)
@@ -126,7 +126,7 @@ func TidyImages(ctx context.Context, h *engine.Host) error {
 	}
 	return h.ChangeTogether(ctx, sentences, func(ctx context.Context) error {
 		_, err := h.Remote.Run(ctx, remote.Command{
-			Label: "remove old images", Functions: supervisor.ImageFunctions, Script: `image_tidy "$1"`, Args: []string{h.Want.Image},
+			Label: "remove old images", Functions: hostdata.ImageFunctions, Script: `image_tidy "$1"`, Args: []string{h.Want.Image},
 		})
 		return err
 	})
@@ -138,6 +138,6 @@ func RemoveImages(ctx context.Context, h *engine.Host) error {
 		return nil
 	}
 	return h.ChangeByScript(ctx, "removed "+strings.Join(h.Facts.Images, " and "), remote.Command{
-		Label: "remove the images", Functions: supervisor.ImageFunctions, Script: "image_tidy ''",
+		Label: "remove the images", Functions: hostdata.ImageFunctions, Script: "image_tidy ''",
 	})
 }

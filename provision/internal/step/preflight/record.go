@@ -52,6 +52,16 @@ func Returning(e *Exam) error {
 	return nil
 }
 
+// Resumable refuses to continue a restore whose record lacks what is needed to decide how far it has come.
+func Resumable(e *Exam) error {
+	r := e.Facts.Restoring
+	if r.Snapshot != "" && r.Members == "" && !collector.TargetOf(e.run).Phase().IsOutdated(e.Facts) {
+		e.coded(diagnosis.Interrupted, "a restore that muster 0.8.0 or earlier has begun on this host is unfinished",
+			"finish it, or give it up, with muster 0.10.0")
+	}
+	return nil
+}
+
 // Interrupted refuses to continue while an adoption or a restore is in the middle of its switch.
 func Interrupted(e *Exam) error {
 	r := e.Facts.Restoring
@@ -60,6 +70,7 @@ func Interrupted(e *Exam) error {
 	}
 	switch state := collector.TargetOf(e.run).Phase(); {
 	case !state.Blocks():
+		return Resumable(e)
 	case state.Operation == phase.Return:
 		return Returning(e)
 	case state.Operation == phase.Adoption:

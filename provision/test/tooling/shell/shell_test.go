@@ -5,28 +5,14 @@ import (
 	"go/parser"
 	"go/token"
 	"io/fs"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
 	"testing"
-
-	"muster/kvserver/test/support/tier"
-	"muster/provision/internal/host/hostdata"
-	"muster/provision/internal/host/supervisor"
 )
 
 const maxLines = 10
-
-// constants are parts of other constants, which an embedded file cannot be.
-var constants = map[string]string{
-	"hostdata.ImageFunctions":   hostdata.ImageFunctions,
-	"hostdata.LookFunctions":    hostdata.LookFunctions,
-	"hostdata.MoveFunctions":    hostdata.MoveFunctions,
-	"hostdata.StarterFunctions": hostdata.StarterFunctions,
-	"supervisor.PodFunctions":   supervisor.PodFunctions,
-}
 
 var shellSyntax = regexp.MustCompile(`(?m)"\$[\w{(@]|>/dev/null|^set -[eu]|^\s*(fi|done|esac)$`)
 
@@ -44,9 +30,6 @@ func textOf(node ast.Node) string {
 
 func longScripts(file *ast.File) (found []token.Pos) {
 	ast.Inspect(file, func(node ast.Node) bool {
-		if spec, ok := node.(*ast.ValueSpec); ok {
-			return constants[file.Name.Name+"."+spec.Names[0].Name] == ""
-		}
 		text := strings.TrimSpace(textOf(node))
 		if strings.Count(text, "\n") < maxLines || !shellSyntax.MatchString(text) {
 			return true
@@ -95,23 +78,6 @@ func TestLongScriptsAreFiles(t *testing.T) {
 		})
 		if err != nil {
 			t.Fatal(err)
-		}
-	}
-}
-
-func TestConstantsPassShellcheck(t *testing.T) {
-	tier.Slow(t)
-	shellcheck := tier.Need(t, "shellcheck")
-	// Directives in the text would change released constants, and a file on the hosts.
-	intended := map[string]string{
-		"hostdata.ImageFunctions": "SC2009,SC2016", // selects from ps by ID; quotes for an inner shell
-		"hostdata.MoveFunctions":  "SC2174",        // the parent of the new directory exists
-	}
-	for name, text := range constants {
-		cmd := exec.CommandContext(t.Context(), shellcheck, "--shell=sh", "--exclude="+intended[name], "-")
-		cmd.Stdin = strings.NewReader(text)
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Errorf("%s: %v\n%s", name, err, out)
 		}
 	}
 }

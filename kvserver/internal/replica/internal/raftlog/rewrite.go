@@ -1,7 +1,6 @@
 package raftlog
 
 import (
-	"context"
 	"errors"
 
 	"github.com/hashicorp/go-hclog"
@@ -13,35 +12,6 @@ import (
 
 // copiedAtOnce is how many bytes rewrite writes with one sync.
 const copiedAtOnce = 4 << 20
-
-// Decompress rewrites a log that is not open, so that it has only plain entries. The other arguments
-// are those of Reopen.
-func Decompress(ctx context.Context, dir string, files Files, had uint64, logger hclog.Logger) (err error) {
-	if files == nil {
-		files = OSFiles()
-	}
-	old, err := Reopen(dir, files, had, logger, func(error) {})
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, old.Close()) }()
-	first, err := old.FirstIndex()
-	if err != nil || old.Length() == 0 {
-		return err
-	}
-	return rewrite(dir, files, old.list, logger, func(add func(*raft.Log) error) error {
-		for next, end := first, first+old.Length(); next < end && ctx.Err() == nil; next++ {
-			entry := &raft.Log{}
-			if err := old.GetLog(next, entry); err != nil {
-				return err
-			}
-			if err := add(entry); err != nil {
-				return err
-			}
-		}
-		return ctx.Err()
-	})
-}
 
 // rewrite writes the entries that fill adds into new segments beside the old ones, and then replaces the list
 // of segments in one step. raft-wal deletes the segments that are not listed when it opens the log.

@@ -131,7 +131,7 @@ func Decide(r Request, earlier phase.State, hosts map[string]actual.Facts) Cours
 	return c
 }
 
-// begunWithoutBuild reports whether an earlier run, such as one of release 0.6.0, has taken the other way.
+// begunWithoutBuild reports whether an earlier run, whose inventory had server.binary, has taken the other way.
 func begunWithoutBuild(r Request, hosts map[string]actual.Facts) bool {
 	for _, f := range hosts {
 		if begun := f.Restoring; begun.Snapshot != "" && !begun.Prepared && (begun.Saved == r.Saved || begun.Of(r.Saved)) {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"muster/provision/internal/host/desired"
+	"muster/provision/internal/host/hostdata"
 	"muster/provision/test/support/testenv"
 )
 
@@ -20,7 +21,7 @@ import (
 // script may have named its variables, they go on.
 func TestFunctionsKeepTheirNames(t *testing.T) {
 	for name, host := range hosts(t.TempDir()) {
-		text := Functions(host) + ImageFunctions
+		text := Functions(host) + hostdata.ImageFunctions
 		for _, m := range regexp.MustCompile(`(?m)^([a-z_]+)=|^([a-z_]+)\(\)`).FindAllStringSubmatch(text, -1) {
 			if set := m[1] + m[2]; !strings.HasPrefix(set, "unit_") && !strings.HasPrefix(set, "image_") && !strings.HasPrefix(set, "process_") {
 				t.Errorf("%s: %s is set outside a function", name, set)
