@@ -44,7 +44,7 @@ func TestVerifyOnMacOS(t *testing.T) {
 	must(ca, err)
 	config, err := etcdclient.TLS(ca, pair)
 	must(config, err)
-	client, err := etcdclient.Connect(cluster.Hosts[0].ClientURL(), config, new(net.Dialer).DialContext)
+	client, err := etcdclient.Connect("", cluster.Hosts[0].ClientURL(), config, new(net.Dialer).DialContext)
 	must(client, err)
 	defer client.Close()
 

@@ -160,7 +160,7 @@ func (d *demo) writeAndRead(ctx context.Context, cluster *inventory.Cluster) err
 	}
 	first, last := cluster.Hosts[0], cluster.Hosts[len(cluster.Hosts)-1]
 	var dialer net.Dialer
-	writer, err := etcdclient.Connect(first.ClientURL(), config, dialer.DialContext)
+	writer, err := etcdclient.Connect("", first.ClientURL(), config, dialer.DialContext)
 	if err != nil {
 		return err
 	}
@@ -180,7 +180,7 @@ func (d *demo) writeAndRead(ctx context.Context, cluster *inventory.Cluster) err
 	if err != nil {
 		return fmt.Errorf("put %s through %s: %w", demoKey, first.Name, err)
 	}
-	reader, err := etcdclient.Connect(last.ClientURL(), config, dialer.DialContext)
+	reader, err := etcdclient.Connect("", last.ClientURL(), config, dialer.DialContext)
 	if err != nil {
 		return err
 	}

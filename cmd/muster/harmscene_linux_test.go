@@ -180,7 +180,7 @@ func (s *scene) expiredClient() {
 		s.must(err)
 		config, err := etcdclient.TLS(store.Trusted(), pair)
 		s.must(err)
-		client, err := etcdclient.Connect(c.Hosts[0].ClientURL(), config, new(net.Dialer).DialContext)
+		client, err := etcdclient.Connect("", c.Hosts[0].ClientURL(), config, new(net.Dialer).DialContext)
 		s.must(err)
 		s.t.Cleanup(func() { client.Close() })
 		ctx, cancel := context.WithTimeout(s.t.Context(), spec.LeafLifetime)

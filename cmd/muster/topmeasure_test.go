@@ -58,7 +58,7 @@ func TestMeasureTop(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	client, err := etcdclient.Connect(leader.Endpoint, config, new(net.Dialer).DialContext)
+	client, err := etcdclient.Connect("", leader.Endpoint, config, new(net.Dialer).DialContext)
 	if err != nil {
 		t.Fatal(err)
 	}

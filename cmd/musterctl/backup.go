@@ -126,7 +126,7 @@ func saveSnapshot(ctx context.Context, endpoint string, access etcdclient.Access
 	if err != nil {
 		return nil, err
 	}
-	client, err := etcdclient.ConnectAsRoot(access.RootPassword, endpoint, config, new(net.Dialer).DialContext)
+	client, err := etcdclient.Connect(access.RootPassword, endpoint, config, new(net.Dialer).DialContext)
 	if err != nil {
 		return nil, err
 	}

@@ -141,7 +141,7 @@ func (o Options) withImage(ctx context.Context, use func(image *machine.Image, s
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, stopped.Close()) }()
-	data, err := stopped.ReplayContext(ctx)
+	data, err := stopped.Replay(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -36,7 +36,7 @@ func TestCopySparesTheDisk(t *testing.T) {
 			t.Errorf("%s is sealed: %t, but linked: %t", name, sealed, !sealed)
 		}
 	}
-	_, err = copied.Replay()
+	_, err = copied.Replay(t.Context())
 	check(t, err)
 	check(t, copied.Close())
 	if sumOf(t, dir) != before {

@@ -39,12 +39,8 @@ func TLS(ca []byte, pair pki.Pair) (*tls.Config, error) {
 
 // Connect returns a client of the one member at a client URL. It does not wait
 // for the connection: the first call does, for as long as its context lasts.
-func Connect(clientURL string, config *tls.Config, dial Dial) (*clientv3.Client, error) {
-	return ConnectAsRoot("", clientURL, config, dial)
-}
-
-// ConnectAsRoot is Connect for a client that logs in as etcd's user root, unless the password is empty.
-func ConnectAsRoot(password, clientURL string, config *tls.Config, dial Dial) (*clientv3.Client, error) {
+// It logs in as etcd's user root, unless the password is empty.
+func Connect(password, clientURL string, config *tls.Config, dial Dial) (*clientv3.Client, error) {
 	client, err := clientv3.New(clientv3.Config{
 		Endpoints:   []string{clientURL},
 		Username:    "root",

@@ -53,7 +53,7 @@ func TestLookDuringElection(t *testing.T) {
 			pb.RegisterClusterServer(server, m)
 			go server.Serve(listener) //nolint:errcheck // the client reports it
 			t.Cleanup(server.Stop)
-			client, err := Connect("http://"+listener.Addr().String(), nil, dialer)
+			client, err := Connect("", "http://"+listener.Addr().String(), nil, dialer)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -79,7 +79,7 @@ func InspectReplayed(dir, copied string, logger *slog.Logger) (_ *Extent, replay
 	if err != nil {
 		return nil, replayed, err
 	}
-	if _, err = s.Replay(); err == nil {
+	if _, err = s.Replay(context.Background()); err == nil {
 		replayed = s.machine.Lineage()
 	}
 	return &s.Extent, replayed, errors.Join(err, s.Close())
@@ -205,10 +205,7 @@ func (s *Stopped) measure() error {
 
 // Replay applies every entry of the raft log, also those that the member does not know to
 // be committed: an acknowledged write may exist nowhere else.
-func (s *Stopped) Replay() (*machine.Machine, error) { return s.ReplayContext(context.Background()) }
-
-// ReplayContext is Replay that ends with a context.
-func (s *Stopped) ReplayContext(ctx context.Context) (*machine.Machine, error) {
+func (s *Stopped) Replay(ctx context.Context) (*machine.Machine, error) {
 	if err := replay(ctx, s.log, s.machine, s.snapshots.Index(), s.Index); err != nil {
 		return nil, err
 	}

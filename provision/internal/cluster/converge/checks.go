@@ -111,7 +111,7 @@ func (s *State) Refuse(found *preflight.Error) error {
 func (s *State) Examine(hosts []*engine.Host) (*preflight.Error, error) {
 	found, err := s.surveyor().examiner().Examine(hosts,
 		preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock, s.surveyor().checkQuota,
-		preflight.AsRoot(preflight.Ports, s.surveyor().checkPlacement, s.surveyor().checkMove, preflight.Record, preflight.Interrupted, preflight.StoreKeys),
+		preflight.AsRoot(preflight.Ports(nil), s.surveyor().checkPlacement, s.surveyor().checkMove, preflight.Record, preflight.Interrupted, preflight.StoreKeys),
 	)
 	if err != nil {
 		return nil, err
@@ -127,7 +127,7 @@ func (s *State) ExamineSetup(hosts []*engine.Host) (*preflight.Error, error) {
 	}
 	found, err := s.surveyor().examiner().Examine(hosts,
 		preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space,
-		preflight.AsRoot(preflight.Ports, preflight.OwnData, preflight.Record),
+		preflight.AsRoot(preflight.Ports(nil), preflight.OwnData, preflight.Record),
 	)
 	if err != nil {
 		return nil, err

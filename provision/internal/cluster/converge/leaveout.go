@@ -145,7 +145,7 @@ func (s *State) SurveyFit(ctx context.Context) error {
 	// A problem with the certificates concerns all hosts, and has its own command.
 	if _, all := s.Findings.Having(diagnosis.StopsSigning).First(); !all {
 		err := s.WithoutUnfit(
-			preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock, preflight.AsRoot(preflight.Ports, s.surveyor().checkPlacement),
+			preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock, preflight.AsRoot(preflight.Ports(nil), s.surveyor().checkPlacement),
 		)
 		if err != nil {
 			return err

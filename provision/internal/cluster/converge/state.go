@@ -119,7 +119,7 @@ func (s surveyor) updateWant(hosts []*engine.Host, unguarded map[string]bool) er
 			known.Manifests[h.Name] = h.Facts.Files[h.Unit().Path].Text
 		}
 	}
-	want, err := desired.ForMembers(s.effective(hosts), s.Bundle, known)
+	want, err := desired.For(s.effective(hosts), s.Bundle, known)
 	if err != nil {
 		return err
 	}

@@ -89,7 +89,7 @@ func (s *State) Ask(ctx context.Context, hosts []*engine.Host) error {
 			known[h.Name] = answer.View
 		}
 	}
-	s.Roster = c.AskOthers(ctx, hosts, known)
+	s.Roster = c.Ask(ctx, hosts, known)
 	return nil
 }
 

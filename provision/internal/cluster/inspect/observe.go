@@ -98,7 +98,7 @@ func examine(s *converge.State, cluster collector.Target) {
 		}
 	}
 	found, err := preflight.Examiner{Run: s.Run, Store: s.PKI}.Examine(s.Only(func(h *engine.Host) bool { return read[h.Name] != nil }),
-		preflight.Privilege, preflight.Machine, preflight.Name, preflight.AsRoot(preflight.Pod, preflight.Ports))
+		preflight.Privilege, preflight.Machine, preflight.Name, preflight.AsRoot(preflight.Pod, preflight.Ports(nil)))
 	if err != nil { // only the CA can be unreadable, which has a finding
 		s.Log.Debug("examine the hosts", "error", err)
 		return

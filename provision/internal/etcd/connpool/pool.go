@@ -100,7 +100,7 @@ func (p *Pool) Client(at string, config *tls.Config) (_ *Client, release func(er
 	return p.ClientAsRoot("", at, config)
 }
 
-// ClientAsRoot is Client with the password of etcdclient.ConnectAsRoot.
+// ClientAsRoot is Client with the password of etcdclient.Connect.
 func (p *Pool) ClientAsRoot(password, at string, config *tls.Config) (_ *Client, release func(error), err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -72,7 +72,7 @@ func choose(ctx context.Context, members []Member) (*connection, error) {
 
 func connect(ctx context.Context, m Member) (_ *connection, err error) {
 	c := &connection{Member: m}
-	if c.client, err = etcdclient.Connect(m.URL, m.TLS, m.Dial); err != nil {
+	if c.client, err = etcdclient.Connect("", m.URL, m.TLS, m.Dial); err != nil {
 		return nil, err
 	}
 	if err = c.logIn(ctx); err == nil {

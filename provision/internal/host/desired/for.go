@@ -62,13 +62,6 @@ const (
 	rootKeyMode   fs.FileMode = 0o600
 )
 
-// For returns what each host of the cluster should have, in the order of the
-// inventory. The bundle must hold the certificates that Certificates asks
-// for.
-func For(cluster *inventory.Cluster, bundle pki.Bundle) ([]Host, error) {
-	return ForMembers(cluster, bundle, Known{})
-}
-
 // Known is what does not follow from the inventory.
 type Known struct {
 	// Bootstraps are those of hosts, by name, that have another one than
@@ -108,8 +101,10 @@ func Founding(cluster *inventory.Cluster) Bootstrap {
 	return Bootstrap{InitialCluster: strings.Join(members, ","), State: "new"}
 }
 
-// ForMembers is For with what is known of the hosts.
-func ForMembers(cluster *inventory.Cluster, bundle pki.Bundle, known Known) ([]Host, error) {
+// For returns what each host of the cluster should have, in the order of the
+// inventory. The bundle must hold the certificates that Certificates asks
+// for.
+func For(cluster *inventory.Cluster, bundle pki.Bundle, known Known) ([]Host, error) {
 	hosts := make([]Host, 0, len(cluster.Hosts))
 	for _, h := range cluster.Hosts {
 		bootstrap, ok := known.Bootstraps[h.Name]

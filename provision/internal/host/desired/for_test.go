@@ -97,11 +97,11 @@ server:
 	} {
 		t.Run(name, func(t *testing.T) {
 			cluster := load(t, c.text)
-			hosts, err := For(cluster, fakeBundle(c.hosts...))
+			hosts, err := For(cluster, fakeBundle(c.hosts...), Known{})
 			if err != nil {
 				t.Fatal(err)
 			}
-			again, err := For(cluster, fakeBundle(c.hosts...))
+			again, err := For(cluster, fakeBundle(c.hosts...), Known{})
 			if err != nil || !reflect.DeepEqual(hosts, again) {
 				t.Errorf("a second call differs, error %v", err)
 			}

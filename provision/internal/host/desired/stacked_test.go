@@ -20,7 +20,7 @@ func TestStackedIsKubeadms(t *testing.T) {
 	}
 	cluster := load(t, "cluster: kubernetes\ntopology: stacked\ncontrollers: [192.0.2.10]\n")
 	const image = "registry.k8s.io/etcd:3.6.8-0"
-	hosts, err := ForMembers(cluster, fakeBundle("controller-0"), Known{Images: map[string]string{"controller-0": image}})
+	hosts, err := For(cluster, fakeBundle("controller-0"), Known{Images: map[string]string{"controller-0": image}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +55,7 @@ server:
   flags: {snapshot-count: 5000, heartbeat-interval: 200}
 backup: {schedule: daily}
 `)
-	hosts, err := ForMembers(cluster, fakeBundle("one", "two", "three"), Known{
+	hosts, err := For(cluster, fakeBundle("one", "two", "three"), Known{
 		Bootstraps: map[string]Bootstrap{"two": {InitialCluster: "one=https://192.0.2.10:2380,two=https://192.0.2.11:2380", State: "existing"}},
 		Images:     map[string]string{"two": "muster.local/etcd:x"},
 	})
@@ -90,7 +90,7 @@ func TestFlagsOfAPodFitItsEtcd(t *testing.T) {
 		cluster := load(t, "cluster: kubernetes\ntopology: stacked\ncontrollers: [192.0.2.10]\n")
 		h := &cluster.Hosts[0]
 		h.Server.Binary, h.Server.Flags = "etcd", c.flags
-		hosts, err := ForMembers(cluster, fakeBundle(h.Name), Known{ExperimentalFlags: map[string]bool{h.Name: c.experimental}})
+		hosts, err := For(cluster, fakeBundle(h.Name), Known{ExperimentalFlags: map[string]bool{h.Name: c.experimental}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -24,7 +24,7 @@ func wanted(t *testing.T, extra string) desired.Host {
 	if err != nil {
 		t.Fatal(err)
 	}
-	hosts, err := desired.For(cluster, bundle)
+	hosts, err := desired.For(cluster, bundle, desired.Known{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,7 +22,7 @@ func wantedPod(t *testing.T) desired.Host {
 	if err != nil {
 		t.Fatal(err)
 	}
-	hosts, err := desired.ForMembers(cluster, bundle, desired.Known{Images: map[string]string{"controller-0": "muster.local/etcd:new"}})
+	hosts, err := desired.For(cluster, bundle, desired.Known{Images: map[string]string{"controller-0": "muster.local/etcd:new"}})
 	if err != nil {
 		t.Fatal(err)
 	}

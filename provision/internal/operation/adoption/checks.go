@@ -54,7 +54,7 @@ func (a *Adoption) Examine(ctx context.Context) error {
 			h.MarkDataOpened() // Prepare opens it
 		}
 	}
-	closes := preflight.PortsExcept(func(s actual.Socket) bool { return strings.Contains(s.Process, "etcd") })
+	closes := preflight.Ports(func(s actual.Socket) bool { return strings.Contains(s.Process, "etcd") })
 	problems, err := preflight.Examiner{Run: a.Run, Store: a.PKI}.Examine(a.Hosts,
 		preflight.Returning, preflight.Privilege, preflight.Machine, preflight.Kubelet, preflight.Clock,
 		preflight.AsRoot(a.examination().checkHost(preflight.Space, closes, preflight.Record, preflight.StoreKeys, a.examination().checkOldData, a.examination().checkWayBack, a.examination().checkIdentity)),

@@ -34,7 +34,7 @@ func (a *Adoption) TakeOver(ctx context.Context) error {
 		return err
 	}
 	order := c.LeaderLast(ctx, due)
-	now := c.Ask(ctx, a.Hosts)
+	now := c.Ask(ctx, a.Hosts, nil)
 	slices.SortStableFunc(order, func(x, y *engine.Host) int { return down(now, y) - down(now, x) })
 	for i, h := range order {
 		if err := a.transfer().takeOver(ctx, c, h); err != nil {

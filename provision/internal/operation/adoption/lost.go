@@ -51,7 +51,7 @@ func (a transfer) awaitOld(ctx context.Context, c *membership.Conversation) erro
 
 func (a transfer) awaitLeader(ctx context.Context, c *membership.Conversation) error {
 	return c.Until(ctx, "wait for the old members", func(ctx context.Context) error {
-		now := c.Ask(ctx, a.Hosts)
+		now := c.Ask(ctx, a.Hosts, nil)
 		if missing := a.Only(func(h *engine.Host) bool { return now.Views[h.Name].Leader == 0 }); len(missing) > 0 {
 			return fmt.Errorf("%s do not answer", strings.Join(engine.Names(missing), ", "))
 		}

@@ -67,7 +67,7 @@ func CheckCertificates(ctx context.Context, r *converge.State, in *pki.Inspectio
 	for _, one := range in.Certificates {
 		c.Certificates = append(c.Certificates, FoundCertificate{Certificate: one, Place: PlaceWorkstation})
 	}
-	want, err := desired.For(cluster, withAllHosts(in.Bundle, cluster))
+	want, err := desired.For(cluster, withAllHosts(in.Bundle, cluster), desired.Known{})
 	if err != nil {
 		return nil, err
 	}

@@ -28,7 +28,7 @@ func (s *Restore) Preflight(ctx context.Context) error {
 	}
 	found, err := preflight.Examiner{Run: s.Run, Store: s.PKI}.Examine(s.Hosts,
 		preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock, s.checkRoom,
-		preflight.AsRoot(preflight.Ports),
+		preflight.AsRoot(preflight.Ports(nil)),
 	)
 	if err != nil {
 		return err

@@ -76,13 +76,8 @@ func (c *Conversation) Look(ctx context.Context, hosts []*engine.Host) (map[stri
 }
 
 // Ask puts the roster together from the members of some hosts, and of the listed members
-// that are on no host of the inventory.
-func (c *Conversation) Ask(ctx context.Context, hosts []*engine.Host) Roster {
-	return c.AskOthers(ctx, hosts, nil)
-}
-
-// AskOthers is Ask with the views that are known already.
-func (c *Conversation) AskOthers(ctx context.Context, hosts []*engine.Host, known map[string]etcdclient.View) Roster {
+// that are on no host of the inventory. It does not ask those whose views are known already.
+func (c *Conversation) Ask(ctx context.Context, hosts []*engine.Host, known map[string]etcdclient.View) Roster {
 	views, err := c.Look(ctx, slices.DeleteFunc(slices.Clone(hosts), func(h *engine.Host) bool { return known[h.Name].MemberID != 0 }))
 	maps.Copy(views, known)
 	if err != nil {
@@ -163,7 +158,7 @@ func (c *Cluster) isAbsent(m *etcdserverpb.Member) bool {
 
 // AskAll is Ask for every host whose member can be in the cluster already.
 func (c *Conversation) AskAll(ctx context.Context) Roster {
-	return c.Ask(ctx, c.Only(func(h *engine.Host) bool { return !h.Role.New() }))
+	return c.Ask(ctx, c.Only(func(h *engine.Host) bool { return !h.Role.New() }), nil)
 }
 
 // isAlive asks a member that is on no host of the inventory for its status.

@@ -108,7 +108,7 @@ func (s Rehearsal) connect(ctx context.Context, config *tls.Config, use func(con
 		case <-time.After(poll):
 		}
 	}
-	client, err := etcdclient.ConnectAsRoot(s.RootPassword, "https://"+address, config, s.dialer("client:0"))
+	client, err := etcdclient.Connect(s.RootPassword, "https://"+address, config, s.dialer("client:0"))
 	if err != nil {
 		return err
 	}

@@ -12,13 +12,9 @@ import (
 	"muster/provision/internal/host/actual"
 )
 
-// Ports checks that the member's ports are free.
-func Ports(e *Exam) error {
-	return PortsExcept(func(actual.Socket) bool { return false })(e)
-}
-
-// PortsExcept is Ports where some sockets are closed before the member starts.
-func PortsExcept(closes func(actual.Socket) bool) Check {
+// Ports checks that the member's ports are free. closes, unless it is nil, selects the sockets that are
+// closed before the member starts.
+func Ports(closes func(actual.Socket) bool) Check {
 	return func(e *Exam) error {
 		urls := slices.Concat(e.ClientListenURLs(), []string{e.PeerListenURL()}, e.MetricsListenURLs())
 		reported := map[netip.AddrPort]bool{}
@@ -31,7 +27,9 @@ func PortsExcept(closes func(actual.Socket) bool) Check {
 			if err != nil {
 				continue
 			}
-			takes := func(s actual.Socket) bool { return collide(want, s.Address) && !e.isOurs(s) && !closes(s) }
+			takes := func(s actual.Socket) bool {
+				return collide(want, s.Address) && !e.isOurs(s) && (closes == nil || !closes(s))
+			}
 			// A member that fails at every start listens for a moment, and its process may be
 			// unknown to ss or to systemd then. Another program is in both lists.
 			if !slices.ContainsFunc(e.Facts.EarlierSockets, takes) {

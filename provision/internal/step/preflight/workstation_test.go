@@ -17,7 +17,7 @@ func TestStoreKeys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want, err := desired.For(cluster, pki.Bundle{Hosts: map[string]pki.HostPairs{"controller-0": {}}})
+	want, err := desired.For(cluster, pki.Bundle{Hosts: map[string]pki.HostPairs{"controller-0": {}}}, desired.Known{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -74,7 +74,7 @@ func (c client) dial(ctx context.Context, _, address string) (net.Conn, error) {
 }
 
 func (c client) connect() (*clientv3.Client, error) {
-	return etcdclient.ConnectAsRoot(c.password, c.url, c.config, c.dial)
+	return etcdclient.Connect(c.password, c.url, c.config, c.dial)
 }
 
 func (c client) use(do func(*clientv3.Client) error) error {

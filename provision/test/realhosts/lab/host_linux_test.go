@@ -185,7 +185,7 @@ func (h *hosts) connect(i int) *clientv3.Client {
 	}
 	config, err := etcdclient.TLS(read("ca.crt"), pki.Pair{Cert: read("healthcheck-client.crt"), Key: read("healthcheck-client.key")})
 	h.check(err)
-	client, err := etcdclient.Connect(h.endpoint(i), config, new(net.Dialer).DialContext)
+	client, err := etcdclient.Connect("", h.endpoint(i), config, new(net.Dialer).DialContext)
 	h.check(err)
 	return client
 }

@@ -29,7 +29,7 @@ func (l *lab) client(host int) *clientv3.Client {
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	client, err := etcdclient.Connect(l.cluster.Hosts[host].ClientURL(), config, new(net.Dialer).DialContext)
+	client, err := etcdclient.Connect("", l.cluster.Hosts[host].ClientURL(), config, new(net.Dialer).DialContext)
 	if err != nil {
 		l.t.Fatal(err)
 	}

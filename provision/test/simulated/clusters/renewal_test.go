@@ -119,7 +119,7 @@ func TestPlanNamesAClientThatARestartLocksOut(t *testing.T) {
 		l.must(err)
 		config, err := etcdclient.TLS(store.Trusted(), pair)
 		l.must(err)
-		client, err := etcdclient.Connect(l.cluster.Hosts[0].ClientURL(), config, new(net.Dialer).DialContext)
+		client, err := etcdclient.Connect("", l.cluster.Hosts[0].ClientURL(), config, new(net.Dialer).DialContext)
 		l.must(err)
 		t.Cleanup(func() { client.Close() })
 		ctx, cancel := context.WithTimeout(l.context(), spec.LeafLifetime)
