@@ -19,7 +19,7 @@ const (
 )
 
 // FoundCertificate is one certificate in one place.
-type FoundCertificate doctor.FoundCertificate
+type FoundCertificate = doctor.FoundCertificate
 
 // CertificateCheck is every certificate of a cluster, wherever it is. Its JSON
 // form is stable.
@@ -64,8 +64,6 @@ func CheckCertificates(ctx context.Context, cluster *inventory.Cluster, o Option
 		}
 		c.Problems = append(c.Problems, text)
 	}
-	for _, one := range found.Certificates {
-		c.Certificates = append(c.Certificates, FoundCertificate(one))
-	}
+	c.Certificates = found.Certificates
 	return c, nil
 }

@@ -26,15 +26,15 @@ type Checkup struct {
 
 type (
 	// MemberEvent is a slow period, an election, or a start or stop of a member.
-	MemberEvent doctor.Event
+	MemberEvent = doctor.Event
 	// Aside is data that replace, restore or recover has moved aside.
-	Aside doctor.Aside
+	Aside = doctor.Aside
 	// HostCheck is what was measured on one host.
-	HostCheck doctor.HostCheck
+	HostCheck = doctor.HostCheck
 	// PairCheck is how one host reaches a port of another one's member.
-	PairCheck doctor.PairCheck
+	PairCheck = doctor.PairCheck
 	// Timeouts are the heartbeat interval and the election timeout, in force and proposed.
-	Timeouts doctor.Timeouts
+	Timeouts = doctor.Timeouts
 )
 
 // Doctor looks for what is wrong, or will be, with the hosts, the network
@@ -66,22 +66,8 @@ func Doctor(ctx context.Context, cluster *inventory.Cluster, o Options) (*Checku
 	if report == nil {
 		return nil, err
 	}
-	return checkupOf(cluster.Name, report), err
-}
-
-func checkupOf(cluster string, r *doctor.Report) *Checkup {
-	c := &Checkup{Cluster: cluster, Findings: findingsOf(r.Findings), Warnings: findingsOf(r.Warnings), Timeouts: Timeouts(r.Timeouts)}
-	for _, h := range r.Hosts {
-		c.Hosts = append(c.Hosts, HostCheck(h))
-	}
-	for _, p := range r.Pairs {
-		c.Pairs = append(c.Pairs, PairCheck(p))
-	}
-	for _, a := range r.Aside {
-		c.Aside = append(c.Aside, Aside(a))
-	}
-	for _, e := range r.Events {
-		c.Events = append(c.Events, MemberEvent(e))
-	}
-	return c
+	return &Checkup{
+		Cluster: cluster.Name, Findings: findingsOf(report.Findings), Warnings: findingsOf(report.Warnings),
+		Hosts: report.Hosts, Pairs: report.Pairs, Timeouts: report.Timeouts, Aside: report.Aside, Events: report.Events,
+	}, err
 }

@@ -34,13 +34,10 @@ func SavedKeysWarning(files []pki.File) string {
 }
 
 // MissingKey is an encryption key or a KMS provider that values of a snapshot need. Its JSON form is stable.
-type MissingKey kubekeys.Need
+type MissingKey = kubekeys.Need
 
 // UnsavedKeys returns what the certificate directory lacks to decrypt a snapshot, and a sentence that says so.
 func UnsavedKeys(ctx context.Context, cluster *inventory.Cluster, store *pki.Store, file string) (missing []MissingKey, text string, err error) {
-	needs, err := kubekeys.Unsaved(ctx, store, cluster, file)
-	for _, need := range needs {
-		missing = append(missing, MissingKey(need))
-	}
-	return missing, kubekeys.UnsavedText(cluster, needs), err
+	missing, err = kubekeys.Unsaved(ctx, store, cluster, file)
+	return missing, kubekeys.UnsavedText(cluster, missing), err
 }

@@ -40,23 +40,19 @@ type ResetOptions struct {
 }
 
 // KeptData is a copy of the data that muster does not delete, such as the scheduled snapshots of a host.
-type KeptData hostdata.Kept
+type KeptData = hostdata.Kept
 
 // Outlook is what the removal of hosts means for their cluster.
-type Outlook hostdata.Outlook
+type Outlook = hostdata.Outlook
 
 func (o ResetOptions) removal(s *converge.State, host string) *removal.Removal {
-	r := &removal.Removal{State: s, Data: o.Data, Host: host}
-	if o.Review != nil {
-		r.Review = func(outlook hostdata.Outlook) (bool, error) { return o.Review(Outlook(outlook)) }
-	}
-	return r
+	return &removal.Removal{State: s, Data: o.Data, Host: host, Review: o.Review}
 }
 
 func (o ResetOptions) tellKept(r *removal.Removal) {
 	for _, kept := range r.Kept() {
 		if o.Kept != nil {
-			o.Kept(KeptData(kept))
+			o.Kept(kept)
 		}
 	}
 }

@@ -158,7 +158,7 @@ func dropCachesStep(s *restore.Restore, kubernetes *kube.Service, restarts *Cont
 			}
 		}
 		outcome.Left = append(restarts.Left, outcome.Left...)
-		*restarts = ControlPlane(outcome)
+		*restarts = outcome
 		return ctx.Err()
 	})
 }
@@ -196,7 +196,7 @@ type RestoreReport struct {
 }
 
 // ControlPlane says which components of Kubernetes were restarted, and what is left to do.
-type ControlPlane kube.Outcome
+type ControlPlane = kube.Outcome
 
 // InterruptedRestore returns the restore or recovery that the hosts are in, or nil. Unless request
 // is empty, it must be the Source.Request of that restore. Restore resumes it when it gets its

@@ -42,14 +42,6 @@ type history interface {
 	AddPrevious(ctx context.Context, e *mvccpb.Event) error
 }
 
-// audience is the streams of a registry and their topics.
-type audience struct {
-	streams   map[*Stream]struct{}
-	topics    map[selector]*topic
-	followers map[*feed]struct{} // count as watchers
-	stop      context.CancelFunc // ends all of them; it needs no lock
-}
-
 // Registry manages all watchers of one state machine.
 type Registry struct {
 	source      Source
@@ -61,18 +53,21 @@ type Registry struct {
 	reserve     atomic.Int64    // see queue
 	delivered   atomic.Int64    // events
 	ctx         context.Context // ends with Close
+	stop        context.CancelFunc
 	dispatcher  sync.WaitGroup
 	closing     sync.Once
 
 	// mu is taken before a stream's, and before the machine's: the machine
 	// calls only the feed.
 	mu         sync.Mutex
-	*audience                // a pointer, so that the released type stays comparable
-	group      *group        // of the topics
-	synced     int           // watchers
-	watchers   int           // alive, synced or not; the machine is observed while there are any
-	dispatched int64         // every synced watcher was given what happened up to here
-	moved      chan struct{} // closed and replaced when dispatched grows; nil while nobody waits
+	streams    map[*Stream]struct{}
+	topics     map[selector]*topic
+	followers  map[*feed]struct{} // count as watchers
+	group      *group             // of the topics
+	synced     int                // watchers
+	watchers   int                // alive, synced or not; the machine is observed while there are any
+	dispatched int64              // every synced watcher was given what happened up to here
+	moved      chan struct{}      // closed and replaced when dispatched grows; nil while nobody waits
 }
 
 // Start begins to serve watchers of m. Close it before m.
@@ -94,7 +89,9 @@ func Start(m *machine.Machine, opts Options) *Registry {
 		streamBytes: opts.StreamBytes,
 		feed:        newFeed(opts.FeedBytes),
 		history:     opts.Source,
-		audience:    &audience{streams: map[*Stream]struct{}{}, topics: map[selector]*topic{}, followers: map[*feed]struct{}{}},
+		streams:     map[*Stream]struct{}{},
+		topics:      map[selector]*topic{},
+		followers:   map[*feed]struct{}{},
 		group:       newGroup(),
 		readers:     make(chan *watcher),
 	}

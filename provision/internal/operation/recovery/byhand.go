@@ -32,7 +32,7 @@ func (r *Recovery) decide() (find *Find, inMemory bool, err error) {
 		case h.Member.Serves:
 			find.Copies = append(find.Copies, c)
 		case h.Data != nil:
-			find.Copies = append(find.Copies, Copy(datasource.CopyOf(h.Name, *h.Data)))
+			find.Copies = append(find.Copies, datasource.CopyOf(h.Name, *h.Data))
 		}
 	}
 	return find, true, nil

@@ -88,7 +88,7 @@ func findOf(cluster string, d diagnosis.Decision, from string) (*Find, error) {
 }
 
 func copyOf(s diagnosis.Source) Copy {
-	c := Copy(datasource.CopyOf(s.Name, s.Data))
+	c := datasource.CopyOf(s.Name, s.Data)
 	c.Cluster, c.Index = s.Holds.Cluster, cmp.Or(c.Index, s.Holds.Index)
 	if !c.LogLost {
 		c.Revision = s.Holds.Revision

@@ -20,7 +20,7 @@ import (
 )
 
 // Copy is the data that a host has.
-type Copy datasource.Copy
+type Copy = datasource.Copy
 
 // Find is what is there to rebuild a cluster from.
 type Find struct {

@@ -13,12 +13,12 @@ import (
 )
 
 func (s *Restore) builtOn(h *engine.Host) *report.Prepared {
-	return &s.supply().built[slices.Index(s.Hosts, h)]
+	return &s.supply.built[slices.Index(s.Hosts, h)]
 }
 
 // hasStore reports whether a musterd has built its store in this run.
 func (s *Restore) hasStore(h *engine.Host) bool {
-	return len(s.supply().built) > 0 && *s.builtOn(h) != report.Prepared{}
+	return len(s.supply.built) > 0 && *s.builtOn(h) != report.Prepared{}
 }
 
 // Build has each host build its new data beside its member, and compares the results.
@@ -67,7 +67,7 @@ func (s *Restore) compareBuilt() error {
 // which may be damaged, unless a later run needs this copy to resume.
 func (s *Restore) discard(ctx context.Context, hosts []*engine.Host) {
 	err := s.On(hosts, func(h *engine.Host) error {
-		if h == s.supply().held.Host && (s.earlier.Blocks() || h.Facts.Adoption.Begun()) {
+		if h == s.supply.held.Host && (s.earlier.Blocks() || h.Facts.Adoption.Begun()) {
 			return datasource.Remove(ctx, h, datasource.BuiltDir(h))
 		}
 		return datasource.Remove(ctx, h, datasource.BuiltDir(h), Placed(h))

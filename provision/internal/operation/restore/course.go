@@ -10,13 +10,13 @@ import (
 func (s *Restore) decide(damage strategy.Damage) strategy.Course {
 	r := strategy.Request{
 		Lost: s.File == "" && s.Saved.SHA256 == "", Saved: s.Saved.SHA256, Raised: s.Contents.SHA256,
-		Bump: s.Contents.Revision - s.Saved.Revision, Settled: s.Margin == nil, CanBuild: s.supply().canBuild, Damage: damage,
+		Bump: s.Contents.Revision - s.Saved.Revision, Settled: s.Margin == nil, CanBuild: s.supply.canBuild, Damage: damage,
 	}
 	switch {
 	case s.Adopts:
 		r.Purpose = strategy.Adopts
 	case s.Recovers:
-		r.Purpose, r.Salvaged = strategy.Recovers, s.replacing != nil && len(s.replacing.past.Clusters) > 0
+		r.Purpose, r.Salvaged = strategy.Recovers, len(s.replaced.past.Clusters) > 0
 	}
 	hosts := map[string]actual.Facts{}
 	for _, h := range s.Hosts {

@@ -19,7 +19,7 @@ func (s *Restore) findLast(seen *collector.Result) {
 	}
 	for _, h := range s.Hosts {
 		if id := h.Facts.Record.ClusterID; id != "" && !seen.Ledger.Ended(id) {
-			s.replaced().last = id
+			s.replaced.last = id
 			return
 		}
 	}
@@ -27,8 +27,8 @@ func (s *Restore) findLast(seen *collector.Result) {
 	if !found || seen.Ledger.Ended(span.Cluster) || !s.owns(span, seen) {
 		return
 	}
-	s.replaced().last = span.Cluster
-	past := &s.replaced().past
+	s.replaced.last = span.Cluster
+	past := &s.replaced.past
 	past.addClusters(span.Cluster)
 	for endpoint := range strings.SplitSeq(span.Endpoints, ",") {
 		at, err := url.Parse(endpoint)

@@ -66,7 +66,7 @@ type Aside struct {
 // there is no data, only a source with more writes needs that.
 func (s *Restore) Confirm(ask func(Loss) (bool, error)) func(context.Context) error {
 	return func(ctx context.Context) error {
-		loss := Loss{Cluster: s.Cluster.Name, Snapshot: s.Saved, Origin: s.Origin, Begins: s.begins(), Source: s.Source, Current: s.replaced().now}
+		loss := Loss{Cluster: s.Cluster.Name, Snapshot: s.Saved, Origin: s.Origin, Begins: s.begins(), Source: s.Source, Current: s.replaced.now}
 		s.compare(ctx, &loss)
 		if s.earlier.Is(phase.Restore, phase.Disrupted) {
 			s.Report(engine.Warning, "confirm", "", "the hosts have changed since an interrupted restore, so this run creates another cluster; "+

@@ -35,19 +35,7 @@ type supply struct {
 	removals []func()
 }
 
-// supplies guards the first call of supply: a caller may begin with a step that the hosts take in parallel.
-var supplies sync.Mutex
-
-func (s *Restore) supply() *supply {
-	supplies.Lock()
-	defer supplies.Unlock()
-	if s.supplying == nil {
-		s.supplying = &supply{}
-	}
-	return s.supplying
-}
-
-func (s *Restore) tools() *datasource.Reader { return &s.replaced().tools }
+func (s *Restore) tools() *datasource.Reader { return &s.replaced.tools }
 
 // Read checks the snapshot Source.File on the workstation. It contacts no host.
 func (s *Restore) Read(ctx context.Context, identity string, log *slog.Logger) error {
@@ -56,7 +44,7 @@ func (s *Restore) Read(ctx context.Context, identity string, log *slog.Logger) e
 	if err != nil {
 		return err
 	}
-	s.supply().removals = append(s.supply().removals, remove)
+	s.supply.removals = append(s.supply.removals, remove)
 	if s.Saved, err = snapshot.Check(ctx, plain); err != nil {
 		return err
 	}
@@ -79,12 +67,11 @@ func (s *Restore) takeOrigin(recorded *snapshot.Manifest) {
 // Open decides how the hosts get their data. Without a File, Source.File has the form HOST:PATH. That
 // snapshot is copied to the workstation only if the hosts cannot use it as it is.
 func (s *Restore) Open(ctx context.Context, identity string) (err error) {
-	s.supply().canBuild = datasource.CanBuild(s.Hosts)
-	s.supply().built = make([]report.Prepared, len(s.Hosts))
-	s.replaced() // before the hosts use it in parallel
+	s.supply.canBuild = datasource.CanBuild(s.Hosts)
+	s.supply.built = make([]report.Prepared, len(s.Hosts))
 	if s.File == "" {
-		s.supply().held = datasource.ParseHeld(s.State, s.Source.File)
-		if s.supply().canBuild && s.describe(ctx) && s.decide(strategy.Sound).Builds {
+		s.supply.held = datasource.ParseHeld(s.State, s.Source.File)
+		if s.supply.canBuild && s.describe(ctx) && s.decide(strategy.Sound).Builds {
 			err = s.verifyHeld(ctx)
 		} else {
 			err = s.readHeld(ctx, identity)
@@ -101,7 +88,7 @@ func (s *Restore) Open(ctx context.Context, identity string) (err error) {
 
 // describe is false for a file that is encrypted or damaged, for example.
 func (s *Restore) describe(ctx context.Context) bool {
-	held := s.supply().held
+	held := s.supply.held
 	excerpt, err := s.scratchFile(0)
 	if err == nil {
 		s.Saved, err = s.tools().Describe(ctx, s.State, held, excerpt)
@@ -110,14 +97,14 @@ func (s *Restore) describe(ctx context.Context) bool {
 		s.Log.Debug("the host cannot read the snapshot", "file", held.String(), "error", err)
 		return false
 	}
-	s.Contents, s.supply().excerpt = s.Saved, excerpt
+	s.Contents, s.supply.excerpt = s.Saved, excerpt
 	s.takeOrigin(held.Manifest(ctx))
 	return true
 }
 
 // verifyHeld leaves a snapshot that this command has just made to the build, which reads all of it.
 func (s *Restore) verifyHeld(ctx context.Context) error {
-	held := s.supply().held
+	held := s.supply.held
 	if held.IsTemporary() {
 		return nil
 	}
@@ -130,19 +117,19 @@ func (s *Restore) verifyHeld(ctx context.Context) error {
 }
 
 func (s *Restore) readHeld(ctx context.Context, identity string) (err error) {
-	held := s.supply().held
+	held := s.supply.held
 	if s.Source.File, err = datasource.FetchScheduled(ctx, held.Host, held.Path, s.Members.BackupDir("scheduled")); err == nil {
 		err = s.Read(ctx, identity, s.Log)
 	}
 	if err != nil {
 		return engine.Local(err)
 	}
-	s.supply().held = datasource.Held{}
+	s.supply.held = datasource.Held{}
 	return nil
 }
 
 // Readable returns a snapshot on the workstation with the users, and with the values that Kubernetes has encrypted.
-func (s *Restore) Readable() string { return cmp.Or(s.File, s.supply().excerpt) }
+func (s *Restore) Readable() string { return cmp.Or(s.File, s.supply.excerpt) }
 
 // scratchFile returns the name of a file that does not exist, and is deleted by RemoveScratch.
 func (s *Restore) scratchFile(size int64) (string, error) {
@@ -150,16 +137,13 @@ func (s *Restore) scratchFile(size int64) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	s.supply().removals = append(s.supply().removals, remove)
+	s.supply.removals = append(s.supply.removals, remove)
 	return filepath.Join(dir, "snapshot.db"), nil
 }
 
 // RemoveScratch removes the temporary files on the workstation.
 func (s *Restore) RemoveScratch() {
-	if s.supplying == nil {
-		return
-	}
-	for _, remove := range s.supplying.removals {
+	for _, remove := range s.supply.removals {
 		remove()
 	}
 }

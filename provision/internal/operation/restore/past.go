@@ -150,16 +150,16 @@ func (s *Restore) Remember(context.Context) error {
 	if s.plan().Inherits {
 		return nil
 	}
-	s.replaces = strings.Join(s.replaced().past.Clusters, ",")
+	s.replaces = strings.Join(s.replaced.past.Clusters, ",")
 	s.Note(func(e *workstation.Ledger) {
 		// The ledger takes its own cluster for replaced only when it has seen the next one serve. Any other
 		// cluster would count as replaced at once, also after the restore is given up.
-		if last := s.replaced().last; last != "" && last != e.ClusterID && !e.Ended(last) {
+		if last := s.replaced.last; last != "" && last != e.ClusterID && !e.Ended(last) {
 			e.Saw(last, 0, time.Now())
-			e.SetMembers(slices.DeleteFunc(slices.Clone(s.replaced().past.Members), func(m Member) bool { return m.ClusterID != last }))
+			e.SetMembers(slices.DeleteFunc(slices.Clone(s.replaced.past.Members), func(m Member) bool { return m.ClusterID != last }))
 		}
-		e.Replace(s.replaced().past.Clusters, s.replaced().moves.LeftBehind)
-		e.Revision = max(e.Revision, s.replaced().past.Revision, s.Contents.Revision)
+		e.Replace(s.replaced.past.Clusters, s.replaced.moves.LeftBehind)
+		e.Revision = max(e.Revision, s.replaced.past.Revision, s.Contents.Revision)
 	})
 	return nil
 }

@@ -16,14 +16,14 @@ func (s *Restore) Preload(ctx context.Context) error {
 	if err := s.Distribute(ctx); err != nil {
 		return err
 	}
-	s.supply().preloaded = make([]*datasource.Build, len(s.Hosts))
+	s.supply.preloaded = make([]*datasource.Build, len(s.Hosts))
 	err := s.On(s.Hosts, func(h *engine.Host) error {
 		if err := s.Upload(ctx, h); err != nil {
 			return err
 		}
 		return h.Change(ctx, "loaded the snapshot into "+datasource.BuiltDir(h), func(ctx context.Context) error {
 			build := s.tools().StartBuild(ctx, s.State, placedOn(h), "--await-sequel")
-			s.supply().preloaded[slices.Index(s.Hosts, h)] = build
+			s.supply.preloaded[slices.Index(s.Hosts, h)] = build
 			return withBuildHint(build.Loaded())
 		})
 	})
@@ -35,7 +35,7 @@ func (s *Restore) Preload(ctx context.Context) error {
 }
 
 func (s *Restore) endPreload() {
-	for _, build := range s.supply().preloaded {
+	for _, build := range s.supply.preloaded {
 		if build != nil {
 			_, _ = build.Finish(nil) // without a sequel it removes its store
 		}
@@ -47,7 +47,7 @@ func (s *Restore) endPreload() {
 func (s *Restore) Advance(ctx context.Context, file string, contents snapshot.Contents) error {
 	defer s.endPreload()
 	loaded := s.Saved.Revision
-	s.File, s.Saved, s.Contents, s.supply().held = "", contents, contents, datasource.ParseHeld(s.State, file)
+	s.File, s.Saved, s.Contents, s.supply.held = "", contents, contents, datasource.ParseHeld(s.State, file)
 	s.follow(s.decide(strategy.Sound))
 	if err := s.placeHeld(ctx); err != nil {
 		return err
@@ -63,7 +63,7 @@ func (s *Restore) sendSequel(ctx context.Context, after int64) error {
 	if err != nil {
 		return err
 	}
-	if err := s.tools().FetchSequel(ctx, s.State, s.supply().held, after, sequel); err != nil {
+	if err := s.tools().FetchSequel(ctx, s.State, s.supply.held, after, sequel); err != nil {
 		return err
 	}
 	return s.On(s.Hosts, func(h *engine.Host) error {
@@ -72,7 +72,7 @@ func (s *Restore) sendSequel(ctx context.Context, after int64) error {
 			return err
 		}
 		defer content.Close()
-		*s.builtOn(h), err = s.supply().preloaded[slices.Index(s.Hosts, h)].Finish(content)
+		*s.builtOn(h), err = s.supply.preloaded[slices.Index(s.Hosts, h)].Finish(content)
 		return err
 	})
 }

@@ -72,19 +72,11 @@ type replaced struct {
 	presentDone bool
 }
 
-// replaced returns what was found so far. The first call is in a step for all hosts together.
-func (s *Restore) replaced() *replaced {
-	if s.replacing == nil {
-		s.replacing = &replaced{}
-	}
-	return s.replacing
-}
-
 // SetPast tells the restore what a recovery has found out about the clusters that it replaces.
-func (s *Restore) SetPast(past Past) { s.replaced().past = past }
+func (s *Restore) SetPast(past Past) { s.replaced.past = past }
 
 // Moves returns what the restore means for other machines.
-func (s *Restore) Moves() Moves { return s.replaced().moves }
+func (s *Restore) Moves() Moves { return s.replaced.moves }
 
 // FindPresent names the source, and finds out what the restore replaces.
 func (s *Restore) FindPresent(ctx context.Context) error {
@@ -96,29 +88,29 @@ func (s *Restore) FindPresent(ctx context.Context) error {
 	if err := s.decideCopy(ctx, seen); err != nil {
 		return err
 	}
-	s.replaced().now = mostAdvanced(seen)
-	s.replaced().live = s.replaced().now != nil && slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Member.Serves })
+	s.replaced.now = mostAdvanced(seen)
+	s.replaced.live = s.replaced.now != nil && slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Member.Serves })
 	if s.plan().Inherits {
-		s.replaced().past.Members = slices.DeleteFunc(known.Members, func(m Member) bool { return !slices.Contains(known.Replaced, m.ClusterID) })
-		s.replaced().moves = s.replaced().past.Moves(s.Hosts)
-		s.replaced().moves.LeftBehind = known.LeftBehind
+		s.replaced.past.Members = slices.DeleteFunc(known.Members, func(m Member) bool { return !slices.Contains(known.Replaced, m.ClusterID) })
+		s.replaced.moves = s.replaced.past.Moves(s.Hosts)
+		s.replaced.moves.LeftBehind = known.LeftBehind
 		return nil
 	}
-	if s.replaced().now != nil {
-		s.replaced().past.saw(s.replaced().now.Revision)
+	if s.replaced.now != nil {
+		s.replaced.past.saw(s.replaced.now.Revision)
 	}
-	s.replaced().past.Learn(ctx, s.State, datasource.Found(seen.Observation))
+	s.replaced.past.Learn(ctx, s.State, datasource.Found(seen.Observation))
 	s.findLast(seen)
 	s.recall(ctx, known)
 	if seen.Original != nil {
-		s.replaced().past.spare(seen.Original.ClusterID)
+		s.replaced.past.spare(seen.Original.ClusterID)
 		return ctx.Err()
 	}
 	if s.Copy.Is && !workstation.IsSeparate(s.Cluster) { // clones have the record of the original, which goes on
-		s.replaced().past.Members, s.replaced().past.Clusters = nil, s.ownClusters(seen)
+		s.replaced.past.Members, s.replaced.past.Clusters = nil, s.ownClusters(seen)
 		return ctx.Err()
 	}
-	s.replaced().moves = s.replaced().past.Moves(s.Hosts)
+	s.replaced.moves = s.replaced.past.Moves(s.Hosts)
 	if s.plan().LosesWrites && !slices.ContainsFunc(s.Hosts, hasDataNow) && known.Reached > s.Saved.Revision {
 		s.Report(engine.Warning, "examine", "", fmt.Sprintf("cluster %s had reached revision %d: the writes that are not in the source are lost", s.Cluster.Name, known.Reached))
 	}
@@ -129,10 +121,10 @@ func hasDataNow(h *engine.Host) bool { return h.Facts.Data == actual.DataFilled 
 
 // evidence reads the hosts and the backup store, once.
 func (s *Restore) evidence(ctx context.Context) *collector.Result {
-	if s.replaced().evidence == nil {
-		s.replaced().evidence = inspect.Run(ctx, s.State, inspect.Options{Looked: true, Tools: s.tools()})
+	if s.replaced.evidence == nil {
+		s.replaced.evidence = inspect.Run(ctx, s.State, inspect.Options{Looked: true, Tools: s.tools()})
 	}
-	return s.replaced().evidence
+	return s.replaced.evidence
 }
 
 // Newer is a member that no cluster serves the data of, and whose data goes further than the
@@ -178,7 +170,7 @@ func (s *Restore) compare(ctx context.Context, loss *Loss) {
 			}
 		case other.Kind == diagnosis.Copy && loss.Newer == nil:
 			loss.Instead = decision.Command(other).String()
-			loss.Newer = &Newer{Host: other.Name, Revision: other.Holds.Revision, Outvoted: s.replaced().live || len(decision.Best) > 1}
+			loss.Newer = &Newer{Host: other.Name, Revision: other.Holds.Revision, Outvoted: s.replaced.live || len(decision.Best) > 1}
 		default:
 			loss.Instead = cmp.Or(loss.Instead, decision.Command(other).String())
 			loss.Further = append(loss.Further, other.Loss()+": "+decision.Command(other).String()+" keeps them")

@@ -70,14 +70,14 @@ type Restore struct {
 	// NewCA says that the restore has created the CA.
 	NewCA bool
 
-	id        string           // of this restore
-	replaces  string           // as in actual.Record
-	earlier   phase.State      // what an interrupted run has left
-	decided   *strategy.Course // see plan
-	admitted  bool             // Raise has given muster's user the role root
-	stopped   time.Time        // when this run began to stop the members
-	supplying *supply
-	replacing *replaced // see seen
+	id       string           // of this restore
+	replaces string           // as in actual.Record
+	earlier  phase.State      // what an interrupted run has left
+	decided  *strategy.Course // see plan
+	admitted bool             // Raise has given muster's user the role root
+	stopped  time.Time        // when this run began to stop the members
+	supply   supply
+	replaced replaced
 }
 
 // Identify makes an ID for the restore, unless an earlier run has: the restored
@@ -102,7 +102,7 @@ func (s *Restore) Stop(ctx context.Context) error {
 	stopping, cancel := clock.Grace(ctx, s.Members.Ready.Timeout)
 	defer cancel()
 	if err := cmp.Or(s.stopMembers(stopping), ctx.Err()); err != nil {
-		if s.replaced().live && !s.earlier.Blocks() {
+		if s.replaced.live && !s.earlier.Blocks() {
 			s.startAgain(stopping, running)
 		}
 		return err
@@ -138,7 +138,7 @@ func (s *Restore) note(ctx context.Context, h *engine.Host) error {
 			state.Aside = h.DataDir().Sibling(AsideMark + state.Begun.Format(AsideTime))
 		}
 	}
-	state.Unsaved = cmp.Or(state.Unsaved, s.unsaved()) // the old members may have served since the first run has saved them
+	state.Unsaved = cmp.Or(state.Unsaved, s.replaced.later) // the old members may have served since the first run has saved them
 	if state.ID != h.Facts.Restoring.ID && state.Members != "" {
 		state.Back = s.earlier.NextBack(h.Facts, state.Aside)
 	}
@@ -154,7 +154,7 @@ func (s *Restore) AwaitService(ctx context.Context) error {
 		return err
 	}
 	text := "clients can write again"
-	if s.replaced().live && !s.plan().Inherits {
+	if s.replaced.live && !s.plan().Inherits {
 		text += fmt.Sprintf(", after a pause of %v", time.Since(s.stopped).Round(100*time.Millisecond))
 	}
 	s.Report(engine.Note, "ready", "", text+"; the remaining steps do not interrupt the members")

@@ -158,8 +158,8 @@ func (s *Restore) restoring() actual.Restoring {
 	state.Snapshot, state.Saved, state.Bump = s.Contents.SHA256, s.Saved.SHA256, s.Contents.Revision-s.Saved.Revision
 	state.Begun, state.Members = time.Now().UTC().Truncate(time.Millisecond), desired.Founding(s.Cluster).InitialCluster
 	state.File, state.Request, state.Replaces = s.Source.File, s.Source.Request, s.replaces
-	state.Served = s.replaced().live || (s.earlier.IsUnserved() && s.earlier.Record.Served)
+	state.Served = s.replaced.live || (s.earlier.IsUnserved() && s.earlier.Record.Served)
 	state.ChangesServer = s.ChangesServer
-	state.Before, state.NewCA, state.Unsaved = s.Before, s.NewCA, s.unsaved()
+	state.Before, state.NewCA, state.Unsaved = s.Before, s.NewCA, s.replaced.later
 	return state
 }

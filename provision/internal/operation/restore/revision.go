@@ -115,19 +115,19 @@ func (s *Restore) begins() int64 {
 	if s.Margin == nil {
 		return s.Contents.Revision
 	}
-	return max(s.Saved.Revision, s.replaced().past.Revision) + *s.Margin
+	return max(s.Saved.Revision, s.replaced.past.Revision) + *s.Margin
 }
 
 // recall adds the revisions that hosts, backups and the workstation know of.
 func (s *Restore) recall(ctx context.Context, known workstation.Ledger) {
-	s.replaced().past.saw(known.Revision)
+	s.replaced.past.saw(known.Revision)
 	for _, h := range s.Hosts {
-		s.replaced().past.saw(h.Facts.Record.Began)
+		s.replaced.past.saw(h.Facts.Record.Began)
 	}
 	for _, dir := range []string{workstation.Dir(s.Cluster), s.Members.BackupDir("before-apply"), s.Members.BackupDir(beforeDir), filepath.Dir(s.Source.File)} {
 		saved, _ := snapshot.List(dir, s.Cluster.Name) // most of them do not exist
 		for _, m := range saved {
-			s.replaced().past.saw(m.Revision)
+			s.replaced.past.saw(m.Revision)
 		}
 	}
 	if s.Margin == nil {
@@ -138,12 +138,12 @@ func (s *Restore) recall(ctx context.Context, known workstation.Ledger) {
 		s.Report(engine.Warning, "examine", "", fmt.Sprintf("the continuous backup in %s cannot be read (%s), so it is unknown which revisions it has", s.Cluster.Backup.To, b.ReadError))
 	}
 	for _, span := range spans {
-		s.replaced().past.saw(span.Revision)
+		s.replaced.past.saw(span.Revision)
 	}
 	if len(spans) == 0 {
 		return
 	}
-	if last := spans[len(spans)-1]; last.Revision == 0 && last.Cluster != known.ClusterID && last.Name() != s.Source.History && !s.replaced().live {
+	if last := spans[len(spans)-1]; last.Revision == 0 && last.Cluster != known.ClusterID && last.Name() != s.Source.History && !s.replaced.live {
 		if err := s.readRevision(ctx, last); err != nil {
 			s.Report(engine.Warning, "examine", "", fmt.Sprintf("the revision of cluster %s in the continuous backup is unknown: %v", last.Cluster, err))
 		}
@@ -160,7 +160,7 @@ func (s *Restore) readRevision(ctx context.Context, span archive.Span) error {
 	return datasource.WithBackup(ctx, s.State, s.tools(), datasource.BackupPlace(s.Cluster), func(r archive.Reader) error {
 		state, err := r.SaveOf(ctx, span, span.To, filepath.Join(dir, "state.db"))
 		if err == nil {
-			s.replaced().past.saw(state.Revision)
+			s.replaced.past.saw(state.Revision)
 		}
 		return err
 	})

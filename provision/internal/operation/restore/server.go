@@ -29,7 +29,7 @@ func (s *Restore) serverOf(ctx context.Context, h *engine.Host) (server, error) 
 	if s.plan().Builds {
 		return buildingMusterd{s}, nil
 	}
-	if known, found := s.supply().servers.Load(h); found {
+	if known, found := s.supply.servers.Load(h); found {
 		return known.(server), nil //nolint:forcetypeassert // only this function stores
 	}
 	version, err := converge.EtcdVersion(ctx, h)
@@ -40,7 +40,7 @@ func (s *Restore) serverOf(ctx context.Context, h *engine.Host) (server, error) 
 	if version != "" {
 		found = &etcd{Restore: s, version: version}
 	}
-	s.supply().servers.Store(h, found)
+	s.supply.servers.Store(h, found)
 	return found, nil
 }
 
@@ -125,13 +125,13 @@ func (s *Restore) spare(ctx context.Context, h *engine.Host) error {
 		return nil
 	}
 	switchover.Divert(h)
-	s.supply().spared.Store(h, true)
+	s.supply.spared.Store(h, true)
 	return switchover.Keep(ctx, h, s.earlier.HasSwitched(h.Facts))
 }
 
 // switchPrograms makes the changes that spare has put off. A new machine gets its unit after its data.
 func (s *Restore) switchPrograms(ctx context.Context, h *engine.Host) error {
-	if _, spared := s.supply().spared.Load(h); !spared {
+	if _, spared := s.supply.spared.Load(h); !spared {
 		return nil
 	}
 	if server := converge.ProgramPath(h, converge.ServerProgram); server != switchover.Installed(server) {

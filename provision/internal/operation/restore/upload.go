@@ -25,7 +25,7 @@ const slowestCopy = 4 << 20
 
 // Distribute gets the snapshot to one host, and has the others copy it. Upload serves the hosts that could not.
 func (s *Restore) Distribute(ctx context.Context) error {
-	hosts, first, begun := s.Only(s.needsSnapshot), s.supply().held.Host, time.Now()
+	hosts, first, begun := s.Only(s.needsSnapshot), s.supply.held.Host, time.Now()
 	var err error
 	switch {
 	case len(hosts) == 0:
@@ -50,7 +50,7 @@ func (s *Restore) Distribute(ctx context.Context) error {
 	if s.File, err = s.scratchFile(s.Saved.Size); err != nil {
 		return engine.Local(err)
 	}
-	_, err = s.supply().held.Fetch(ctx, s.File)
+	_, err = s.supply.held.Fetch(ctx, s.File)
 	return err
 }
 
@@ -76,7 +76,7 @@ func (s *Restore) copyFrom(ctx context.Context, first *engine.Host, hosts []*eng
 
 // placeHeld places the snapshot on the host that has it.
 func (s *Restore) placeHeld(ctx context.Context) (err error) {
-	held := &s.supply().held
+	held := &s.supply.held
 	if held.IsTemporary() {
 		_, err = held.Host.Remote.Run(ctx, remote.Command{Label: "move the snapshot", Script: `mv -fT "$1" "$2" && sync "${2%/*}/"`, Args: []string{held.Path, Placed(held.Host)}})
 	} else {
@@ -84,7 +84,7 @@ func (s *Restore) placeHeld(ctx context.Context) (err error) {
 	}
 	if err == nil {
 		held.Path = Placed(held.Host)
-		s.supply().placed.Store(held.Host, s.Saved.SHA256)
+		s.supply.placed.Store(held.Host, s.Saved.SHA256)
 	}
 	return err
 }
@@ -123,7 +123,7 @@ func (s *Restore) place(ctx context.Context, h *engine.Host, write func(context.
 	if s.plan().Builds { // the build verifies the content
 		sum, isPlaced, file.Check = s.Saved.SHA256, s.hasSnapshot, datasource.EndsWith(s.Saved.SHA256)
 	}
-	if placed, _ := s.supply().placed.Load(h); placed == sum {
+	if placed, _ := s.supply.placed.Load(h); placed == sum {
 		return nil
 	}
 	has, err := isPlaced(ctx, h)
@@ -132,7 +132,7 @@ func (s *Restore) place(ctx context.Context, h *engine.Host, write func(context.
 		err = h.Change(ctx, sentence, func(ctx context.Context) error { return write(ctx, file) })
 	}
 	if err == nil {
-		s.supply().placed.Store(h, sum)
+		s.supply.placed.Store(h, sum)
 	}
 	return err
 }

@@ -45,13 +45,13 @@ func (s *Restore) SaveUnserved(ctx context.Context) error {
 	begun, isResumed := s.earlier.Record, s.plan().Inherits
 	switch {
 	case isResumed && (begun.Unsaved != "" || begun.Recovers || !s.oldMayHaveServed()):
-		s.replaced().presentDone = true
+		s.replaced.presentDone = true
 		return nil
 	case s.earlier.IsUnserved() && s.plan().Saving == strategy.SaveOwn && !s.oldMayHaveServed():
 		s.inheritWayBack()
 		return nil
 	}
-	if s.replaced().later = s.presentHost(ctx); s.replaced().live {
+	if s.replaced.later = s.presentHost(ctx); s.replaced.live {
 		return nil
 	}
 	return s.SavePresent(ctx)
@@ -69,20 +69,20 @@ func (s *Restore) hasHistory(h *engine.Host) bool {
 // inheritWayBack follows a restore that has never served. Clients have last seen what that one has replaced.
 func (s *Restore) inheritWayBack() {
 	begun := s.earlier.Record
-	s.replaced().presentDone, s.replaced().later = true, begun.Unsaved
+	s.replaced.presentDone, s.replaced.later = true, begun.Unsaved
 	if !begun.Recovers { // a recovery has only saved the history that it gives up
 		s.Before = begun.Before
 	}
 	kept := s.Only(func(h *engine.Host) bool { return phase.Back(h.Facts.Restoring) != "" })
 	if s.Before == "" && begun.Unsaved == "" && len(kept) > 0 {
-		s.replaced().later = kept[0].Name
+		s.replaced.later = kept[0].Name
 	}
 }
 
 // presentHost returns a host with the present history whose data can be saved after the switch; "" for none.
 func (s *Restore) presentHost(ctx context.Context) string {
 	if s.plan().Saving == strategy.SaveSource {
-		if held := s.supply().held; held.Host != nil {
+		if held := s.supply.held; held.Host != nil {
 			return held.Host.Name
 		}
 		return ""
@@ -94,20 +94,13 @@ func (s *Restore) presentHost(ctx context.Context) string {
 	}
 	for _, c := range diagnosis.Rebuild(seen.Observation, diagnosis.Request{}).Copies {
 		h := s.Hosts[slices.IndexFunc(s.Hosts, func(h *engine.Host) bool { return h.Name == c.Name })]
-		isPresent := s.hasHistory(h) && !c.InMemory && c.Serves == s.replaced().live
+		isPresent := s.hasHistory(h) && !c.InMemory && c.Serves == s.replaced.live
 		knowsRevision := max(c.Holds.Revision, c.Data.Revision) > 0
 		if isPresent && knowsRevision && datasource.CanSaveLater(ctx, s.State, h, seen.Of(h.Name).Member.Value.View.DBSize, Room(s.Contents.Size)) {
 			return c.Name
 		}
 	}
 	return ""
-}
-
-func (s *Restore) unsaved() string {
-	if s.replacing == nil {
-		return ""
-	}
-	return s.replacing.later
 }
 
 // SaveReplaced saves the state that the restore has replaced, from the data that was moved aside. After a
@@ -117,7 +110,7 @@ func (s *Restore) SaveReplaced(ctx context.Context) error {
 	if !begun.Of(s.Contents.SHA256) || begun.ID != s.id || (s.stopped.IsZero() && s.plan().Kind != strategy.Finish) {
 		return nil
 	}
-	held := s.supply().held
+	held := s.supply.held
 	if !begun.Recovers || held.Host == nil {
 		return s.saveAside(ctx, begun)
 	}
@@ -145,7 +138,7 @@ func (s *Restore) saveAside(ctx context.Context, begun actual.Restoring) error {
 		return s.warnUnsaved(ctx, err)
 	}
 	s.Before = saved.Path
-	s.replaced().past.saw(saved.Revision)
+	s.replaced.past.saw(saved.Revision)
 	s.Note(func(e *workstation.Ledger) { e.Revision = max(e.Revision, saved.Revision) })
 	s.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %s, from %s",
 		saved.Path, saved.Revision, plural.Of(saved.Keys, "key"), saved.Member))
@@ -203,18 +196,18 @@ func (s *Restore) checkWayBack(ctx context.Context) {
 // sends a snapshot, it stops the members and reads their data. If that fails too, the restore goes
 // on: the data is still moved aside.
 func (s *Restore) SavePresent(ctx context.Context) error {
-	isDue := s.plan().Saving != strategy.SaveSource && !s.replaced().presentDone && s.unsaved() == ""
+	isDue := s.plan().Saving != strategy.SaveSource && !s.replaced.presentDone && s.replaced.later == ""
 	if !isDue || !slices.ContainsFunc(s.Hosts, s.hasHistory) {
 		return nil
 	}
-	s.replaced().presentDone, s.Before = true, ""
+	s.replaced.presentDone, s.Before = true, ""
 	dir := s.Members.BackupDir(beforeDir)
 	saved, err := s.Members.Save(ctx, snapshot.Place{Dir: dir})
 	switch {
 	case saved != nil:
 		s.Before, err = saved.Path, nil
 		s.Report(engine.Warning, "save", "", fmt.Sprintf("writes after revision %d will be only in the data that is moved aside", saved.Revision))
-		s.replaced().past.saw(saved.Revision)
+		s.replaced.past.saw(saved.Revision)
 	case ctx.Err() == nil && !errors.Is(err, snapshot.ErrPlace):
 		if err := s.stopMembers(ctx); err != nil {
 			return err
@@ -237,14 +230,14 @@ func (s *Restore) SavePresent(ctx context.Context) error {
 }
 
 func (s *Restore) saveStopped(ctx context.Context, dir string) error {
-	if s.replaced().now != nil { // the logs may have grown
-		s.replaced().evidence = nil
+	if s.replaced.now != nil { // the logs may have grown
+		s.replaced.evidence = nil
 	}
 	err := errors.New("no host has data that can be read")
 	for _, c := range diagnosis.Rebuild(s.evidence(ctx).Observation, diagnosis.Request{}).Copies {
 		var contents snapshot.Contents
 		if s.Before, contents, err = s.tools().Keep(ctx, s.State, c.Name, dir); err == nil {
-			s.replaced().past.saw(contents.Revision)
+			s.replaced.past.saw(contents.Revision)
 			s.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %s, from %s",
 				s.Before, contents.Revision, plural.Of(contents.Keys, "key"), c.Name))
 			return nil
@@ -255,18 +248,15 @@ func (s *Restore) saveStopped(ctx context.Context, dir string) error {
 
 // TidyTools removes from a host what was needed to read its data.
 func (s *Restore) TidyTools(ctx context.Context, h *engine.Host) error {
-	if s.supplying != nil && h == s.supplying.held.Host {
+	if h == s.supply.held.Host {
 		if err := datasource.Remove(ctx, h, datasource.WorkDir(h)); err != nil {
 			return err
 		}
 	}
-	if _, spared := s.supply().spared.Load(h); spared && s.stopped.IsZero() && !s.earlier.HasSwitched(h.Facts) {
+	if _, spared := s.supply.spared.Load(h); spared && s.stopped.IsZero() && !s.earlier.HasSwitched(h.Facts) {
 		if _, err := h.Remote.Run(ctx, switchover.Remove(h)); err != nil {
 			return err
 		}
-	}
-	if s.replacing == nil {
-		return nil
 	}
 	return s.tools().Tidy(ctx, h)
 }
