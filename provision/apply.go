@@ -12,7 +12,6 @@ import (
 	"muster/pki"
 	"muster/provision/base/clock"
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/inspect"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
@@ -314,12 +313,12 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 		}
 		return nil, s.Changes(), err
 	}
-	if inspect.RememberVerified(ctx, s) {
+	if s.RememberVerified(ctx) {
 		if err := s.Do(ctx, engine.Together("history/verified", failOnLostWrites(s))); err != nil {
 			return nil, s.Changes(), withJournals(ctx, s.Run, err)
 		}
 	}
-	inspect.RememberKubernetes(s, s.Seen)
+	s.RememberKubernetes(s.Seen)
 	warnOfRivals(s)
 	warnOfClearSnapshots(s)
 	if err := endRestore(ctx, s); err != nil {
@@ -329,7 +328,7 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 		return nil, s.Changes(), err
 	}
 	if err := incomplete(ctx, s); err != nil {
-		inspect.KeepPictures(ctx, s)
+		s.KeepPictures(ctx)
 		return nil, s.Changes(), err
 	}
 	report = &Report{Status: verified(ctx, s), OutdatedLists: s.OutdatedLists}
@@ -366,7 +365,7 @@ func (r *Report) Problems() []Finding { return slices.Concat(r.KubernetesDown, r
 
 // askStatus keeps the word "verified", which is about the members, from standing for the whole cluster.
 func (r *Report) askStatus(ctx context.Context, s *converge.State) {
-	seen := inspect.Run(ctx, s, inspect.Options{APIServers: true, Undecided: true})
+	seen := s.ReadCluster(ctx, converge.ReadOptions{APIServers: true, Undecided: true})
 	writes := diagnosis.Judge(s.Cluster.Name, seen.Observation, seen.Findings).Kubernetes
 	r.KubernetesUnknown = writes == diagnosis.WritesUnknown
 	problems := findingsOf(slices.DeleteFunc(seen.Findings, func(f diagnosis.Finding) bool { return f.Warning }))

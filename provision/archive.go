@@ -15,9 +15,9 @@ import (
 	"muster/provision/base/scratch"
 	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/datasource"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/engine"
+	"muster/provision/internal/step/datasource"
 	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
 	"muster/provision/snapshot"
@@ -40,7 +40,7 @@ func withArchiveOf(ctx context.Context, cluster *inventory.Cluster, o Options, p
 	return withReachable(ctx, "backup", cluster, o, func(s *converge.State) error {
 		tools := datasource.Reader{Unlocked: true}
 		defer tools.TidyAll(ctx, s.Run)
-		return datasource.WithBackup(ctx, s, &tools, place, do)
+		return datasource.WithBackup(ctx, s.Sources(), &tools, place, do)
 	})
 }
 
@@ -225,7 +225,7 @@ func holdState(ctx context.Context, cluster *inventory.Cluster, o Options, want 
 		}
 		var tools datasource.Reader
 		defer tools.TidyAll(ctx, s.Run)
-		file, state, err := tools.HoldState(ctx, s, candidates[0], want.At, limit)
+		file, state, err := tools.HoldState(ctx, s.Sources(), candidates[0], want.At, limit)
 		if err == nil {
 			held = &ArchivedState{State: state, File: file.String()}
 		}

@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/datasource"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/engine"
+	"muster/provision/internal/step/datasource"
 )
 
 // checkBackupOwner keeps apply from directing a cluster to the backup of another one. A list of a bucket takes time, so it
@@ -25,12 +25,12 @@ func checkBackupOwner(ctx context.Context, s *converge.State, seen *collector.Re
 		tools := &datasource.Reader{Unlocked: true}
 		defer tools.TidyAll(ctx, s.Run)
 		var err error
-		if spans, err = datasource.Spans(ctx, s, tools); err != nil { // the members check the location, too
+		if spans, err = datasource.Spans(ctx, s.Sources(), tools); err != nil { // the members check the location, too
 			s.Log.Debug("cannot read whose backup the location has", "to", to, "error", err)
 			return ctx.Err()
 		}
 	}
-	return datasource.CheckOwner(s, spans, "")
+	return datasource.CheckOwner(s.Sources(), spans, "")
 }
 
 func changesBackupWriter(h *engine.Host) bool {

@@ -6,11 +6,10 @@ import (
 	"strings"
 
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/datasource"
-	"muster/provision/internal/cluster/inspect"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
+	"muster/provision/internal/step/datasource"
 )
 
 // backupSteps come last, so that an outage of the store delays no change of the cluster. A
@@ -32,7 +31,7 @@ func backupSteps(s *converge.State) []engine.Step {
 			s.Report(engine.Warning, name, "", "the continuous backup was not checked: the leader, which writes it, is on a host that is left out")
 			return nil
 		}
-		err := verify(ctx, s)
+		err := verify(ctx, s.Sources())
 		switch {
 		case ctx.Err() != nil:
 		case err == nil:
@@ -43,7 +42,7 @@ func backupSteps(s *converge.State) []engine.Step {
 			s.Report(engine.Warning, name, "", err.Error()+"; the cluster has no current backup until that is repaired, and muster doctor names the fix")
 			return nil
 		default:
-			inspect.RememberVerified(ctx, s) // the cluster exists, although the run fails
+			s.RememberVerified(ctx) // the cluster exists, although the run fails
 		}
 		return err
 	})}

@@ -5,7 +5,6 @@ import (
 	"sync"
 
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/inspect"
 	"muster/provision/internal/operation/doctor"
 	"muster/provision/inventory"
 )
@@ -57,7 +56,7 @@ func Doctor(ctx context.Context, cluster *inventory.Cluster, o Options) (*Checku
 		}
 	}
 	wg.Wait()
-	found := inspect.Run(ctx, r, inspect.Options{Unreachable: unreachable, Looked: true, Compare: true, APIServers: true, Fitness: true, EtcdPrefix: o.EtcdPrefix})
+	found := r.ReadCluster(ctx, converge.ReadOptions{Unreachable: unreachable, Looked: true, Compare: true, APIServers: true, Fitness: true, EtcdPrefix: o.EtcdPrefix})
 	status := doctor.Status{Result: *found}
 	for _, m := range statusOf(r, found).Members {
 		status.Versions = append(status.Versions, doctor.Version{Etcd: m.Version, Release: m.ServerRelease})

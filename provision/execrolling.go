@@ -12,7 +12,6 @@ import (
 
 	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/inspect"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
@@ -195,7 +194,7 @@ func (r *rolling) confirmPauses(ctx context.Context) error {
 		if !slices.ContainsFunc(seats, func(one seat) bool { return one.State == s }) {
 			continue
 		}
-		voters := len(inspect.Run(ctx, s, inspect.Options{Looked: true, Undecided: true}).Voters)
+		voters := len(s.ReadCluster(ctx, converge.ReadOptions{Looked: true, Undecided: true}).Voters)
 		if s.Findings = s.Seen.Findings; voters > fragile || r.how.ConfirmPause == nil {
 			continue
 		}
@@ -235,7 +234,7 @@ func (r *rolling) run(ctx context.Context) error {
 		finished = append(finished, t)
 	}
 	for _, s := range r.all {
-		inspect.KeepPictures(ctx, s)
+		s.KeepPictures(ctx)
 	}
 	if len(r.unknown) > 0 {
 		err := fmt.Errorf("all hosts work, but it is not known whether the command has succeeded on %s: a reboot has cut it off", strings.Join(r.unknown, ", "))
@@ -284,7 +283,7 @@ func (r *rolling) next(ctx context.Context) (*engine.Host, error) {
 func (r *rolling) prepare(ctx context.Context, machine *engine.Host) (kube.Working, error) {
 	seats := r.seats(machine)
 	for _, one := range seats {
-		one.Findings = inspect.Run(ctx, one.State, inspect.Options{Fitness: true, Undecided: true}).Findings
+		one.Findings = one.ReadCluster(ctx, converge.ReadOptions{Fitness: true, Undecided: true}).Findings
 		if err := refuseOtherCluster(one.State); err != nil {
 			return kube.Working{}, err
 		}

@@ -9,7 +9,6 @@ import (
 	"muster/pki"
 	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/inspect"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
@@ -69,7 +68,7 @@ func findCauses(ctx context.Context, s *converge.State) *collector.Result {
 		return bootstrap.State == "existing" || h.Facts.Record.ClusterID != "" || h.Facts.MemberFile != "" && !wasInstalled(h) || h.Facts.Restoring.Snapshot != ""
 	})
 	if begun || bare(s) { // otherwise the first apply was interrupted
-		found = inspect.Run(ctx, s, inspect.Options{Looked: true, Compare: len(s.Replaces) > 0})
+		found = s.ReadCluster(ctx, converge.ReadOptions{Looked: true, Compare: len(s.Replaces) > 0})
 	}
 	if err := found.Evidence.Ledger.Err(); err != nil && begun {
 		s.Report(engine.Warning, "survey", "", err.Error()+", so it is unknown whether the members were rolled back")
@@ -105,7 +104,7 @@ func refuseOtherCluster(s *converge.State) error {
 // failOnLostWrites observes the members again after their start, and fails if they lack writes or cannot be asked.
 func failOnLostWrites(s *converge.State) func(context.Context) error {
 	return func(ctx context.Context) error {
-		seen := inspect.Run(ctx, s, inspect.Options{})
+		seen := s.ReadCluster(ctx, converge.ReadOptions{})
 		f, found := seen.Findings.Having(diagnosis.DoubtsHistory).First()
 		switch {
 		case ctx.Err() != nil:
@@ -116,7 +115,7 @@ func failOnLostWrites(s *converge.State) func(context.Context) error {
 			return engine.Local(hint.Add(errors.New("it is not known whether the members were rolled back: none of them answers now"),
 				"run muster status"))
 		}
-		inspect.Remember(s, seen)
+		s.Remember(seen)
 		return nil
 	}
 }

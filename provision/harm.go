@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/inspect"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/inventory"
 )
@@ -60,7 +59,7 @@ func CheckTakeDown(ctx context.Context, cluster *inventory.Cluster, o Options, d
 		return err
 	}
 	defer finish(s, o)
-	seen := inspect.Run(ctx, s, inspect.Options{Unreachable: reach(ctx, s.Run), Undecided: true, APIServers: down.Reboots})
+	seen := s.ReadCluster(ctx, converge.ReadOptions{Unreachable: reach(ctx, s.Run), Undecided: true, APIServers: down.Reboots})
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"muster/provision/hint"
-	"muster/provision/internal/cluster/inspect"
+	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/hostdata"
@@ -123,7 +123,7 @@ func findDamaged(ctx context.Context, cluster *inventory.Cluster, o Options) (st
 	if err := someReached(s.Run, unreachable); err != nil {
 		return "", withJournals(ctx, s.Run, err)
 	}
-	seen := inspect.Run(ctx, s, inspect.Options{Unreachable: unreachable, Compare: true})
+	seen := s.ReadCluster(ctx, converge.ReadOptions{Unreachable: unreachable, Compare: true})
 	found := seen.Findings
 	if f, blocked := found.Blocking(); blocked {
 		return "", hint.Add(fmt.Errorf("%s: %s", f.Where, f.What), f.Remedy)

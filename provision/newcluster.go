@@ -10,7 +10,6 @@ import (
 
 	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/inspect"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
@@ -58,7 +57,7 @@ func refuseExisted(o Options, s *converge.State, seen *collector.Result) error {
 func forgetEnded(s *converge.State) func(context.Context) error {
 	return func(context.Context) error {
 		if bare(s) {
-			inspect.Forget(s)
+			s.ForgetCluster()
 		}
 		return nil
 	}

@@ -9,6 +9,7 @@ import (
 	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/etcd/etcdbinary"
 	"muster/provision/internal/host/planning"
+	"muster/provision/internal/step/install"
 	"muster/provision/plan"
 	"muster/provision/remote"
 )
@@ -28,11 +29,11 @@ func overview(ctx context.Context, s *converge.State, installed map[string]strin
 		case restarts:
 			o.Restarts = append(o.Restarts, h.Name)
 		}
-		path := converge.ProgramPath(h, converge.ServerProgram)
+		path := install.ProgramPath(h, install.ServerProgram)
 		if !slices.ContainsFunc(h.Planned, func(c plan.Change) bool { return c.Task == plan.UploadProgram && c.Name == path }) {
 			continue
 		}
-		program, err := s.Programs.Find(ctx, converge.ServerProgram, h.Server.Binary, h.Facts.Architecture())
+		program, err := s.Programs.Find(ctx, install.ServerProgram, h.Server.Binary, h.Facts.Architecture())
 		if err != nil { // the upload reports it
 			continue
 		}

@@ -14,6 +14,7 @@ import (
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
+	"muster/provision/internal/step/install"
 	"muster/provision/remote"
 )
 
@@ -23,11 +24,11 @@ func checkReleases(ctx context.Context, s *converge.State, o Options) (map[strin
 	installed := map[string]string{}
 	releases := map[*remote.Payload]string{}
 	for _, h := range s.Only(func(h *engine.Host) bool { return wasInstalled(h) && !h.Role.New() }) {
-		program, err := s.Programs.Find(ctx, converge.ServerProgram, h.Server.Binary, h.Facts.Architecture())
+		program, err := s.Programs.Find(ctx, install.ServerProgram, h.Server.Binary, h.Facts.Architecture())
 		if err != nil {
 			return nil, engine.Local(err)
 		}
-		if h.Facts.Files[converge.ProgramPath(h, converge.ServerProgram)].SHA256 == program.SHA256() {
+		if h.Facts.Files[install.ProgramPath(h, install.ServerProgram)].SHA256 == program.SHA256() {
 			continue
 		}
 		if _, read := releases[program]; !read {
@@ -62,7 +63,7 @@ func checkJoiningReleases(ctx context.Context, s *converge.State, o Options) err
 	joining := s.Only(func(h *engine.Host) bool { return h.Role.New() })
 	running := sync.OnceValue(func() []collector.Server { return s.RunningServers(ctx) })
 	for _, h := range joining {
-		program, err := s.Programs.Find(ctx, converge.ServerProgram, h.Server.Binary, h.Facts.Architecture())
+		program, err := s.Programs.Find(ctx, install.ServerProgram, h.Server.Binary, h.Facts.Architecture())
 		if err != nil {
 			return engine.Local(err)
 		}

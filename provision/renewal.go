@@ -9,7 +9,6 @@ import (
 
 	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/inspect"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/operation/rotation"
 	"muster/provision/internal/step/apiserver"
@@ -139,12 +138,12 @@ func renew(ctx context.Context, r *rotation.Rotation, which Renewal) error {
 		noteShared(r.State)
 	}
 	presentNewCertificate(ctx, r.State)
-	inspect.RememberKubernetes(r.State, r.Seen)
+	r.RememberKubernetes(r.Seen)
 	if err := stillWorks(ctx, r.State, kubernetes); err != nil {
 		return err
 	}
 	if r.Incomplete() == nil {
-		inspect.KeepPictures(ctx, r.State)
+		r.KeepPictures(ctx)
 	}
 	return nil
 }

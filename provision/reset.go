@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/inspect"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
@@ -141,7 +140,7 @@ func Reset(ctx context.Context, cluster *inventory.Cluster, o Options, reset Res
 		reset.Elsewhere()
 	}
 	if reset.Data && !elsewhere {
-		inspect.Forget(s)
+		s.ForgetCluster()
 	}
 	return r.Changes(), nil
 }
@@ -175,7 +174,7 @@ func Remove(ctx context.Context, cluster *inventory.Cluster, o Options, host str
 			if err := r.Preflight(ctx); err != nil {
 				return err
 			}
-			s.Findings = inspect.Run(ctx, s, inspect.Options{Looked: true, Undecided: true}).Findings
+			s.Findings = s.ReadCluster(ctx, converge.ReadOptions{Looked: true, Undecided: true}).Findings
 			s.Findings = slices.DeleteFunc(s.Findings, func(f diagnosis.Finding) bool { // a copy is no member, and needs this command
 				m := s.Seen.Of(f.Where).Facts.Value.Mismatch
 				return m != nil && m.Copy

@@ -11,11 +11,11 @@ import (
 	"muster/provision/base/plural"
 	"muster/provision/base/scratch"
 	"muster/provision/hint"
-	"muster/provision/internal/cluster/datasource"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/actual"
 	"muster/provision/internal/operation/removal"
+	"muster/provision/internal/step/datasource"
 	"muster/provision/internal/step/install"
 	"muster/provision/internal/step/membership"
 	"muster/provision/internal/step/service"
@@ -92,7 +92,7 @@ func (l *lastSave) save(ctx context.Context) error {
 	if err := l.On(l.Hosts, func(h *engine.Host) error { return service.Stop(ctx, h) }); err != nil {
 		return err
 	}
-	all, err := l.tools.SaveStopped(ctx, l.State, place)
+	all, err := l.tools.SaveStopped(ctx, l.Sources(), place)
 	for _, saved := range slices.Backward(all) {
 		l.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %s, from %s",
 			saved.Path, saved.Revision, plural.Of(saved.Keys, "key"), saved.Member))
@@ -102,10 +102,10 @@ func (l *lastSave) save(ctx context.Context) error {
 }
 
 func (l *lastSave) canReadLater(ctx context.Context, h *engine.Host, size int64) bool {
-	if h.Facts.Data != actual.DataFilled || !datasource.CanSaveLater(ctx, l.State, h, size, 0) {
+	if h.Facts.Data != actual.DataFilled || !datasource.CanSaveLater(ctx, l.Sources(), h, size, 0) {
 		return false
 	}
-	_, err := l.tools.Program(ctx, l.State, h)
+	_, err := l.tools.Program(ctx, l.Sources(), h)
 	return err == nil
 }
 

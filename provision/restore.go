@@ -12,7 +12,6 @@ import (
 
 	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/inspect"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/operation/restore"
@@ -262,7 +261,7 @@ func runRestore(ctx context.Context, begun time.Time, o Options, how RestoreOpti
 		}
 		return nil, failure
 	}
-	inspect.RememberVerified(ctx, s.State)
+	s.RememberVerified(ctx)
 	encryptWorkingCopy(ctx, s.State, how.File)
 	report := &RestoreReport{
 		Snapshot: s.Saved, Revision: s.Contents.Revision, Changes: s.Changes(), Elapsed: time.Since(begun), Status: verified(ctx, s.State),

@@ -9,7 +9,6 @@ import (
 
 	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/inspect"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/actual"
@@ -107,7 +106,7 @@ func AbortRestore(ctx context.Context, cluster *inventory.Cluster, o Options) (*
 		engine.Together("lock", s.Lock),
 		engine.EachHost("facts", converge.GatherFacts),
 		engine.Together("preflight", func(ctx context.Context) error {
-			if err := inspect.CheckHosts(s, inspect.Run(ctx, s, inspect.Options{Looked: true, Undecided: true})); err != nil {
+			if err := s.CheckHosts(s.ReadCluster(ctx, converge.ReadOptions{Looked: true, Undecided: true})); err != nil {
 				return err
 			}
 			return a.Find(ctx)

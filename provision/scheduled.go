@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"muster/provision/hint"
-	"muster/provision/internal/cluster/datasource"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/engine"
+	"muster/provision/internal/step/datasource"
 	"muster/provision/inventory"
 )
 

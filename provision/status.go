@@ -9,7 +9,6 @@ import (
 
 	"muster/provision/etcdclient"
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/inspect"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
@@ -156,8 +155,8 @@ func GetStatus(ctx context.Context, cluster *inventory.Cluster, o Options) (*Sta
 
 // examine is GetStatus for a run that has tried to connect to its hosts, and has left out none.
 func examine(ctx context.Context, s *converge.State, o Options, unreachable []error) (*Status, *collector.Result, error) {
-	pictures := inspect.StartPictures(ctx, s)
-	found := inspect.Run(ctx, s, inspect.Options{
+	pictures := s.StartPictures(ctx)
+	found := s.ReadCluster(ctx, converge.ReadOptions{
 		Unreachable: unreachable, Compare: true, APIServers: true, Fitness: true,
 		NoHashes: o.Quick, EtcdPrefix: o.EtcdPrefix, NewKubernetes: o.NewKubernetes,
 	})
@@ -166,7 +165,7 @@ func examine(ctx context.Context, s *converge.State, o Options, unreachable []er
 	if _, _, err := s.PKI.OpenClient(); err != nil && isNew {
 		return nil, nil, err
 	}
-	inspect.Remember(s, found)
+	s.Remember(found)
 	status := statusOf(s, found)
 	for _, c := range pictures.Explain(ctx, found.Findings) {
 		status.Changes = append(status.Changes, MachineChange{Machine: c.Machine, Since: c.Since, Kind: c.Kind, What: c.Text, Time: c.Time})
@@ -207,7 +206,7 @@ func statusOf(s *converge.State, found *collector.Result) *Status {
 
 // verified is the status of a cluster that has just been verified. Later changes of its machines count from now.
 func verified(ctx context.Context, r *converge.State) Status {
-	inspect.KeepPictures(ctx, r)
+	r.KeepPictures(ctx)
 	s := blank(r)
 	views := make([]etcdclient.View, len(s.Members))
 	for i, h := range slices.Concat(r.Hosts, r.Absent) {

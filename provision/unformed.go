@@ -7,7 +7,6 @@ import (
 
 	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/inspect"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/actual"
@@ -33,7 +32,7 @@ func unformed(ctx context.Context, s *converge.State) []*engine.Host {
 		return nil
 	}
 	op := diagnosis.Operation{Action: diagnosis.Clear, Names: engine.Names(begun)}
-	if err := diagnosis.Allow(op, inspect.Founders(ctx, s, op.Names)); err != nil {
+	if err := diagnosis.Allow(op, s.ReadInitialMembers(ctx, op.Names)); err != nil {
 		s.Log.Debug("the cluster is not known to be unformed", "error", err)
 		return nil
 	}

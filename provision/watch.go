@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"muster/provision/internal/cluster/inspect"
+	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/etcd/connpool"
 	"muster/provision/inventory"
@@ -37,7 +37,7 @@ func WatchStatus(ctx context.Context, cluster *inventory.Cluster, o Options, int
 		for i, h := range r.Hosts {
 			redials[i].keep(ctx, h, &unreachable[i])
 		}
-		status := statusOf(r, inspect.Run(ctx, r, inspect.Options{Unreachable: unreachable, Undecided: true, Fitness: true}))
+		status := statusOf(r, r.ReadCluster(ctx, converge.ReadOptions{Unreachable: unreachable, Undecided: true, Fitness: true}))
 		if ctx.Err() != nil {
 			return nil
 		}

@@ -4,5 +4,5 @@
 // Host.Change, which reports and counts it.
 //
 // All scripts are POSIX sh. They run as the login user, or as root behind sudo or doas.
-// The commands that a host must have are requiredTools and podTools in package observed.
+// The commands that a host must have are requiredTools and podTools in package actual.
 package engine

@@ -11,6 +11,7 @@ import (
 	"muster/provision/internal/collector"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/etcd/etcdbinary"
+	"muster/provision/internal/step/install"
 	"muster/provision/internal/step/preflight"
 )
 
@@ -66,7 +67,7 @@ func (s surveyor) hasServerOf(ctx context.Context, name string, joining *engine.
 		if h.Name != name || h.Server.Binary != joining.Server.Binary {
 			return false
 		}
-		program, err := s.Programs.Find(ctx, ServerProgram, h.Server.Binary, h.Facts.Architecture())
+		program, err := s.Programs.Find(ctx, install.ServerProgram, h.Server.Binary, h.Facts.Architecture())
 		return err == nil && s.hasServer(h, program)
 	})
 }

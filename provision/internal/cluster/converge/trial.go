@@ -14,6 +14,7 @@ import (
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/etcd/etcdbinary"
+	"muster/provision/internal/step/install"
 	"muster/provision/remote"
 	"muster/templates"
 )
@@ -28,7 +29,7 @@ func (s surveyor) tryServers(ctx context.Context) error {
 		if _, known := tried[key]; !known {
 			version, err := s.tryServer(ctx, h)
 			if errors.As(err, new(etcdbinary.Refusal)) {
-				err = hint.Add(fmt.Errorf("%s: %s would not start: %w", h.Name, cmp.Or(h.Server.Binary, ServerProgram), err),
+				err = hint.Add(fmt.Errorf("%s: %s would not start: %w", h.Name, cmp.Or(h.Server.Binary, install.ServerProgram), err),
 					"no member was changed; correct server.flags or server.binary in the inventory")
 			}
 			if err != nil {
@@ -49,11 +50,11 @@ func (s surveyor) risksAll(h *engine.Host) bool {
 
 // tryServer returns nil for musterd.
 func (s surveyor) tryServer(ctx context.Context, h *engine.Host) (*semver.Version, error) {
-	content, err := s.Programs.Find(ctx, ServerProgram, h.Server.Binary, h.Facts.Architecture())
+	content, err := s.Programs.Find(ctx, install.ServerProgram, h.Server.Binary, h.Facts.Architecture())
 	if err != nil || (report.ReleaseOfProgram(content.Content()) != "" && !s.risksAll(h)) {
 		return nil, err
 	}
-	program := etcdbinary.Program{Host: h.Remote, Path: ProgramPath(h, ServerProgram)}
+	program := etcdbinary.Program{Host: h.Remote, Path: install.ProgramPath(h, install.ServerProgram)}
 	if s.hasServer(h, content) {
 		if !h.Unit().IsPod() {
 			return s.try(ctx, h, program)
@@ -97,6 +98,6 @@ func (s surveyor) hasServer(h *engine.Host, content *remote.Payload) bool {
 	if h.Unit().IsPod() {
 		return strings.Contains(h.Facts.Files[h.Unit().Path].Text, s.images[h.Name]) && !h.Facts.RestartPending
 	}
-	installed := h.Facts.Files[ProgramPath(h, ServerProgram)]
+	installed := h.Facts.Files[install.ProgramPath(h, install.ServerProgram)]
 	return installed.SHA256 == content.SHA256() && installed.Mode&0o100 != 0
 }

@@ -17,6 +17,7 @@ import (
 	"muster/provision/internal/engine"
 	"muster/provision/internal/etcd/etcdbinary"
 	"muster/provision/internal/etcd/etcdconfig"
+	"muster/provision/internal/step/install"
 	"muster/provision/inventory/calendar"
 	"muster/provision/plan"
 	"muster/templates"
@@ -91,7 +92,7 @@ func (s *State) judgeServerChange() (judged []error) {
 // changeOf returns nil if the server of the inventory can use the data of a host.
 func (s surveyor) changeOf(ctx context.Context, h *engine.Host) (*diagnosis.ServerChange, error) {
 	next := s.etcds[h.Name]
-	program, err := s.Programs.Find(ctx, ServerProgram, h.Server.Binary, h.Facts.Architecture())
+	program, err := s.Programs.Find(ctx, install.ServerProgram, h.Server.Binary, h.Facts.Architecture())
 	if err != nil {
 		return nil, engine.Local(err)
 	}

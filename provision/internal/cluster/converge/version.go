@@ -7,24 +7,9 @@ import (
 
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/hostdata"
+	"muster/provision/internal/step/install"
 	"muster/provision/remote"
 )
-
-// The names of the programs on a host.
-const (
-	ServerProgram = "musterd"
-	ClientProgram = "musterctl"
-)
-
-// ProgramPath returns where a program is on the host.
-func ProgramPath(h *engine.Host, program string) string {
-	for _, b := range h.Want.Binaries {
-		if b.Program == program {
-			return b.Path
-		}
-	}
-	return program
-}
 
 // EtcdVersion asks the server that is installed for its version. It is empty for
 // musterd, which creates a cluster from a snapshot by itself.
@@ -46,7 +31,7 @@ func etcdVersionBy(ctx context.Context, h *engine.Host, ask remote.Command) (str
 
 // AskVersion runs the installed server for its version.
 func AskVersion(h *engine.Host) remote.Command {
-	c := remote.Command{Label: "read the version of the server", Script: `"$1" --version`, Args: []string{ProgramPath(h, ServerProgram)}}
+	c := remote.Command{Label: "read the version of the server", Script: `"$1" --version`, Args: []string{install.ProgramPath(h, install.ServerProgram)}}
 	if h.Unit().IsPod() {
 		c.Functions, c.Script, c.Args = hostdata.ImageFunctions, `image_run "$1" etcd --version`, []string{h.Want.Image}
 	}

@@ -7,6 +7,7 @@ import (
 	"muster/provision/hint"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/actual"
+	"muster/provision/internal/step/install"
 	"muster/provision/internal/step/preflight"
 	"muster/provision/internal/step/switchover"
 )
@@ -39,7 +40,7 @@ func (s surveyor) toolBytes(ctx context.Context, h *engine.Host) (bytes int64) {
 	}
 	for _, binary := range binaries {
 		// Without a musterd on the workstation, a member sends the snapshot.
-		if program, err := s.Programs.Find(ctx, ServerProgram, binary, h.Facts.Architecture()); err == nil {
+		if program, err := s.Programs.Find(ctx, install.ServerProgram, binary, h.Facts.Architecture()); err == nil {
 			bytes += program.Size()
 		}
 	}

@@ -23,7 +23,7 @@ import (
 //
 // Arguments: data directory, commands it needs, user, group, record, "probe" to
 // measure the disk, the container images asked for, then the paths of everything
-// the host should have. The functions of package runner go before it.
+// the host should have. The functions of package supervisor go before it.
 var script = strings.NewReplacer(
 	"@sayScript@\n", sayScript,
 	"@rivalsScript@\n", rivalsScript,

@@ -18,7 +18,7 @@ func TestArchive(t *testing.T) {
 	}
 	for topology, dir := range map[string]string{"external": "/etc/muster/pki", "stacked": "/etc/kubernetes/pki/etcd"} {
 		c := load(t, threeHosts+"topology: "+topology+"\nbackup: {to: s3://bucket/prod, credentials: "+credentials+"}\n")
-		hosts, err := For(c, fakeBundle("controller-0", "controller-1", "controller-2"))
+		hosts, err := For(c, fakeBundle("controller-0", "controller-1", "controller-2"), Known{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -46,7 +46,7 @@ func TestArchive(t *testing.T) {
 		}
 	}
 	c := load(t, threeHosts+"backup: {to: /srv/backups}\n")
-	hosts, err := For(c, fakeBundle("controller-0", "controller-1", "controller-2"))
+	hosts, err := For(c, fakeBundle("controller-0", "controller-1", "controller-2"), Known{})
 	if err != nil {
 		t.Fatal(err)
 	}

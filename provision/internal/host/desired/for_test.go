@@ -201,7 +201,7 @@ controllers:
 }
 
 func TestForWithoutCertificates(t *testing.T) {
-	_, err := For(load(t, threeHosts), fakeBundle("controller-0", "controller-1"))
+	_, err := For(load(t, threeHosts), fakeBundle("controller-0", "controller-1"), Known{})
 	if err == nil || !strings.Contains(err.Error(), "controller-2") {
 		t.Errorf("error %v, want one that names controller-2", err)
 	}

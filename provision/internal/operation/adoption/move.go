@@ -14,10 +14,10 @@ import (
 
 	"muster/provision/base/plural"
 	"muster/provision/hint"
-	"muster/provision/internal/cluster/datasource"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/phase"
 	"muster/provision/internal/operation/restore"
+	"muster/provision/internal/step/datasource"
 	"muster/provision/internal/step/membership"
 	"muster/provision/snapshot"
 )

@@ -12,6 +12,7 @@ import (
 	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/etcd/etcdbinary"
+	"muster/provision/internal/step/install"
 	"muster/provision/internal/step/oldetcd"
 )
 
@@ -95,7 +96,7 @@ func (a *Adoption) ConfirmReturn(ask func(context.Context, Takeover) (bool, erro
 
 // Describe says what would happen.
 func (a *Adoption) Describe() Takeover {
-	t := Takeover{Cluster: a.Cluster.Name, Server: converge.ServerProgram, InPlace: a.InPlace(), Unit: a.Hosts[0].Unit().Title(), DataDir: a.Hosts[0].Want.Member.DataDir}
+	t := Takeover{Cluster: a.Cluster.Name, Server: install.ServerProgram, InPlace: a.InPlace(), Unit: a.Hosts[0].Unit().Title(), DataDir: a.Hosts[0].Want.Member.DataDir}
 	if a.Hosts[0].Server.Binary != "" {
 		t.Server = "etcd"
 	}
@@ -117,7 +118,7 @@ func (a *Adoption) Describe() Takeover {
 		leads := v.Leader != 0 && v.Leader == v.MemberID
 		t.Hosts = append(t.Hosts, TakeoverHost{Name: h.Name, Leader: leads, Installer: adoption.Installer, Version: v.Version, Source: source, DataDir: adoption.DataDir})
 	}
-	if t.Server == converge.ServerProgram && !t.InPlace && !a.Undoes {
+	if t.Server == install.ServerProgram && !t.InPlace && !a.Undoes {
 		t.PauseSeconds = a.oldCluster().pause(t.Bytes).Seconds()
 	}
 	return t

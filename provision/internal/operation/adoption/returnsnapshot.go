@@ -11,11 +11,11 @@ import (
 
 	"muster/provision/base/clock"
 	"muster/provision/hint"
-	"muster/provision/internal/cluster/datasource"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/hostdata"
 	"muster/provision/internal/host/phase"
 	"muster/provision/internal/operation/restore"
+	"muster/provision/internal/step/datasource"
 	"muster/provision/snapshot"
 )
 

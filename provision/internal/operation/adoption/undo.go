@@ -12,11 +12,11 @@ import (
 
 	"muster/provision/base/clock"
 	"muster/provision/hint"
-	"muster/provision/internal/cluster/datasource"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/actual"
 	"muster/provision/internal/host/hostdata"
 	"muster/provision/internal/operation/restore"
+	"muster/provision/internal/step/datasource"
 	"muster/provision/internal/step/membership"
 	"muster/provision/remote"
 )

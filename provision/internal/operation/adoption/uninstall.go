@@ -5,11 +5,11 @@ import (
 	"path"
 	"strings"
 
-	"muster/provision/internal/cluster/datasource"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/desired"
 	"muster/provision/internal/host/hostdata"
 	"muster/provision/internal/operation/removal"
+	"muster/provision/internal/step/datasource"
 	"muster/provision/internal/step/oldetcd"
 	"muster/provision/remote"
 	"muster/templates/shellword"

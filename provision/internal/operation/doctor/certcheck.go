@@ -16,7 +16,6 @@ import (
 	"muster/pki"
 	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/inspect"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
@@ -127,7 +126,7 @@ func (c *CertificateCheck) runningAPIServers(ctx context.Context, r *converge.St
 	r.FindCopy()
 	seen := diagnosis.Observation{Now: time.Now(), Workstation: w}
 	machines := kube.Machines(r.Run)
-	reached := slices.DeleteFunc(inspect.Callers(r.Run), func(c collector.Caller) bool {
+	reached := slices.DeleteFunc(converge.Callers(r.Run), func(c collector.Caller) bool {
 		return slices.ContainsFunc(machines, func(h *engine.Host) bool { return h.Name == c.Name && h.Remote == nil })
 	})
 	for _, read := range collector.ReadCallers(ctx, r.ControlPlane().Owner, reached) {

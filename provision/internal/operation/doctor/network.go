@@ -14,7 +14,6 @@ import (
 	"sync"
 	"time"
 
-	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/desired"
 	"muster/provision/internal/step/install"
@@ -63,7 +62,7 @@ func Measure(ctx context.Context, r *engine.Run, programs install.Programs) *Mes
 		peer, client := Ports(h) // also of those that cannot be reached from here
 		addresses = append(addresses, peer, client)
 	}
-	programs.Distribute(ctx, r, hosts, func(_ *engine.Host, b desired.Binary) bool { return b.Program == converge.ClientProgram })
+	programs.Distribute(ctx, r, hosts, func(_ *engine.Host, b desired.Binary) bool { return b.Program == install.ClientProgram })
 	var mu sync.Mutex
 	fail := func(h *engine.Host, err error) {
 		mu.Lock()
@@ -160,7 +159,7 @@ func openProbe(ctx context.Context, r *engine.Run, programs install.Programs, h 
 func (s *probeSession) program(ctx context.Context, programs install.Programs) (string, error) {
 	h := s.host
 	for _, b := range h.Want.Binaries {
-		if b.Program != converge.ClientProgram {
+		if b.Program != install.ClientProgram {
 			continue
 		}
 		payload, err := programs.For(ctx, h, b)

@@ -4,8 +4,8 @@ import (
 	"context"
 	"sync"
 
-	"muster/provision/internal/cluster/datasource"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/step/datasource"
 )
 
 // probeStore tests the store of the continuous backup from every host.
@@ -20,7 +20,7 @@ func (d *doctor) probeStore(ctx context.Context) {
 		// The test writes to the host, and would wait for a disk that hangs.
 		if m, ok := d.measured.Hosts[h.Name]; ok && !m.Sync.Hangs && h.Remote.Privilege().Problem == "" {
 			wg.Go(func() {
-				if err := datasource.ProbeBackup(ctx, d.run, &tools, h); err != nil {
+				if err := datasource.ProbeBackup(ctx, d.run.Sources(), &tools, h); err != nil {
 					d.findError(diagnosis.BackupBroken, h.Name, "", err)
 				}
 			})

@@ -3,9 +3,9 @@ package recovery
 import (
 	"slices"
 
-	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/datasource"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/step/datasource"
+	"muster/provision/internal/step/install"
 )
 
 // byHand reports whether the operator has named a member that serves data which was restored by hand.
@@ -25,7 +25,7 @@ func (r *Recovery) decide() (find *Find, inMemory bool, err error) {
 	find = &Find{Cluster: r.Cluster.Name, Without: []string{}, Doubts: []string{"this is the data that was restored by hand, with all writes since then"}}
 	for _, h := range r.seen.Hosts {
 		view := r.seen.Of(h.Name).Member.Value.View
-		c := Copy{Host: h.Name, Server: converge.ServerProgram, Cluster: h.Member.ClusterID, Member: h.Member.ID, Term: view.RaftTerm, Index: view.RaftIndex, Revision: view.Revision, Voters: len(view.Members), Votes: true}
+		c := Copy{Host: h.Name, Server: install.ServerProgram, Cluster: h.Member.ClusterID, Member: h.Member.ID, Term: view.RaftTerm, Index: view.RaftIndex, Revision: view.Revision, Voters: len(view.Members), Votes: true}
 		switch {
 		case h.Name == r.From:
 			find.Copies = slices.Insert(find.Copies, 0, c)

@@ -8,17 +8,17 @@ import (
 	"slices"
 
 	"muster/provision/hint"
-	"muster/provision/internal/cluster/datasource"
-	"muster/provision/internal/cluster/inspect"
+	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
+	"muster/provision/internal/step/datasource"
 )
 
 // Choose decides which copy is used, and asks whether to go on with it.
 func (r *Recovery) Choose(ask func(Find) (bool, error)) func(context.Context) error {
 	return func(ctx context.Context) error {
 		if r.seen == nil {
-			r.seen = inspect.Run(ctx, r.State, inspect.Options{Looked: true, Tools: &r.tools})
+			r.seen = r.ReadCluster(ctx, converge.ReadOptions{Looked: true, Tools: &r.tools})
 		}
 		find, inMemory, err := r.decide()
 		if r.quorum != nil && (find == nil || !slices.ContainsFunc(find.Copies, find.isOther)) {

@@ -10,13 +10,12 @@ import (
 	"muster/provision/archive"
 	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/datasource"
-	"muster/provision/internal/cluster/inspect"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/actual"
 	"muster/provision/internal/operation/restore"
+	"muster/provision/internal/step/datasource"
 )
 
 // Copy is the data that a host has.
@@ -75,9 +74,9 @@ type Recovery struct {
 // RefuseQuorum reads the evidence, and refuses a cluster that still serves all of its writes. If a
 // host was named, Choose does it: that host may have a history which the others have lost.
 func (r *Recovery) RefuseQuorum(ctx context.Context) error {
-	r.seen = inspect.Run(ctx, r.State, inspect.Options{Looked: true, Compare: r.From != "", Tools: &r.tools})
+	r.seen = r.ReadCluster(ctx, converge.ReadOptions{Looked: true, Compare: r.From != "", Tools: &r.tools})
 	r.Findings = r.seen.Findings
-	if err := inspect.CheckHosts(r.State, r.seen); err != nil {
+	if err := r.CheckHosts(r.seen); err != nil {
 		return err
 	}
 	if f, found := r.Findings.With(diagnosis.RestoredByHand).First(); found {
@@ -116,7 +115,7 @@ func (r *Recovery) Inspect(ctx context.Context, h *engine.Host) error {
 		h.Warn("the data cannot be used: " + seen.Data.Problem)
 	case seen.Data == nil && h.Facts.Data == actual.DataFilled: // a copy that was not read may be the best one
 		var err error
-		seen.Data, err = r.tools.Inspect(ctx, r.State, h)
+		seen.Data, err = r.tools.Inspect(ctx, r.Sources(), h)
 		return err
 	}
 	return nil

@@ -9,13 +9,13 @@ import (
 
 	"muster/provision/base/plural"
 	"muster/provision/hint"
-	"muster/provision/internal/cluster/datasource"
-	"muster/provision/internal/cluster/inspect"
+	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/phase"
 	"muster/provision/internal/operation/restore"
+	"muster/provision/internal/step/datasource"
 	"muster/provision/snapshot"
 )
 
@@ -51,7 +51,7 @@ func (r *Recovery) formerServes(ctx context.Context, state phase.State) bool {
 	if len(running) == 0 {
 		return false
 	}
-	seen := inspect.Run(ctx, r.State, inspect.Options{Looked: true, Undecided: true})
+	seen := r.ReadCluster(ctx, converge.ReadOptions{Looked: true, Undecided: true})
 	return slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool {
 		return slices.Contains(running, h.Name) && h.Member.Serves && len(h.Member.Alarms) == 0
 	})
@@ -93,11 +93,11 @@ func (r *Recovery) Save(ctx context.Context) error {
 // saveCopy leaves the snapshot on its host if the hosts can build their stores from it.
 func (r *Recovery) saveCopy(ctx context.Context, host string) error {
 	if datasource.CanBuild(r.Hosts) {
-		held, err := r.tools.Hold(ctx, r.State, host)
+		held, err := r.tools.Hold(ctx, r.Sources(), host)
 		r.File = held.String()
 		return err
 	}
-	file, contents, err := r.tools.Save(ctx, r.State, host, r.Members.BackupDir("recover"))
+	file, contents, err := r.tools.Save(ctx, r.Sources(), host, r.Members.BackupDir("recover"))
 	if err == nil {
 		r.File = file
 		r.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %s",
@@ -119,7 +119,7 @@ func (r *Recovery) saveOtherHistory(ctx context.Context) error {
 		return nil
 	}
 	other := r.chosen.Copies[at]
-	file, contents, err := r.tools.Keep(ctx, r.State, other.Host, r.Members.BackupDir("before-restore"))
+	file, contents, err := r.tools.Keep(ctx, r.Sources(), other.Host, r.Members.BackupDir("before-restore"))
 	if err != nil {
 		r.Report(engine.Warning, "save", other.Host, fmt.Sprintf("the other history cannot be saved (%v); its data is only moved aside", err))
 		return ctx.Err()

@@ -8,10 +8,9 @@ import (
 
 	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/datasource"
-	"muster/provision/internal/cluster/inspect"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/operation/restore"
+	"muster/provision/internal/step/datasource"
 	"muster/provision/internal/step/preflight"
 	"muster/provision/internal/step/service"
 )
@@ -53,17 +52,17 @@ func (r *Recovery) PrepareChange(ctx context.Context) error {
 	if err := r.CheckOutcome(ctx, data); err != nil {
 		return err
 	}
-	r.fromMember = slices.ContainsFunc(r.Hosts, func(h *engine.Host) bool { return !datasource.CanSaveLater(ctx, r.State, h, size, need) })
+	r.fromMember = slices.ContainsFunc(r.Hosts, func(h *engine.Host) bool { return !datasource.CanSaveLater(ctx, r.Sources(), h, size, need) })
 	if r.fromMember {
 		err = r.startStopped(ctx)
 	} else {
-		err = r.On(r.Hosts, func(h *engine.Host) error { _, err := r.tools.Program(ctx, r.State, h); return err })
+		err = r.On(r.Hosts, func(h *engine.Host) error { _, err := r.tools.Program(ctx, r.Sources(), h); return err })
 	}
 	if err != nil {
 		return err
 	}
-	r.seen = inspect.Run(ctx, r.State, inspect.Options{Looked: true, Tools: &r.tools})
-	return inspect.CheckHosts(r.State, r.seen)
+	r.seen = r.ReadCluster(ctx, converge.ReadOptions{Looked: true, Tools: &r.tools})
+	return r.CheckHosts(r.seen)
 }
 
 // startStopped brings back the members that an interrupted run has stopped, because only a running one can send its data.

@@ -8,8 +8,8 @@ import (
 	"muster/kvserver/report"
 	"muster/provision/base/plural"
 	"muster/provision/hint"
-	"muster/provision/internal/cluster/datasource"
 	"muster/provision/internal/engine"
+	"muster/provision/internal/step/datasource"
 )
 
 func (s *Restore) builtOn(h *engine.Host) *report.Prepared {

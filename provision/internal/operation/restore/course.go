@@ -6,7 +6,7 @@ import (
 	"muster/provision/internal/operation/restore/strategy"
 )
 
-// decide describes the run to package course. Only this function asks who restores, and what.
+// decide describes the run to package strategy. Only this function asks who restores, and what.
 func (s *Restore) decide(damage strategy.Damage) strategy.Course {
 	r := strategy.Request{
 		Lost: s.File == "" && s.Saved.SHA256 == "", Saved: s.Saved.SHA256, Raised: s.Contents.SHA256,

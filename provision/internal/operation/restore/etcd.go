@@ -10,11 +10,11 @@ import (
 	"github.com/coreos/go-semver/semver"
 
 	"muster/provision/base/scratch"
-	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/datasource"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/desired"
 	"muster/provision/internal/host/hostdata"
+	"muster/provision/internal/step/datasource"
+	"muster/provision/internal/step/install"
 	"muster/provision/inventory/serverflag"
 	"muster/provision/remote"
 )
@@ -76,7 +76,7 @@ func (s *Restore) Unpack(ctx context.Context, h *engine.Host, dir, owner, member
 	return h.ChangeByScript(ctx, "unpacked the snapshot to "+dir, remote.Command{
 		Label: "unpack the snapshot", Script: unpackScript,
 		Args: []string{
-			converge.ProgramPath(h, converge.ClientProgram), Placed(h), dir, owner, older,
+			install.ProgramPath(h, install.ClientProgram), Placed(h), dir, owner, older,
 			"--name", member, "--initial-advertise-peer-urls", peerURL,
 			"--initial-cluster", initialCluster,
 			"--initial-cluster-token", s.Cluster.Token + "-" + s.Contents.SHA256[:12],
@@ -100,7 +100,7 @@ func (s *etcd) build(ctx context.Context, h *engine.Host) error {
 	if err == nil && !scratch.FitsQuota(s.Contents.Size, serverflag.Quota(h.Server.Flags)) {
 		err = h.ChangeByScript(ctx, "defragmented "+datasource.BuiltDir(h), remote.Command{
 			Label: "defragment the new database", Script: defragScript,
-			Args: []string{converge.ProgramPath(h, converge.ClientProgram), datasource.BuiltDir(h), ownerOf(h)},
+			Args: []string{install.ProgramPath(h, install.ClientProgram), datasource.BuiltDir(h), ownerOf(h)},
 		})
 	}
 	return err

@@ -6,12 +6,12 @@ import (
 	"time"
 
 	"muster/kvserver/report"
-	"muster/provision/internal/cluster/datasource"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/actual"
 	"muster/provision/internal/host/phase"
+	"muster/provision/internal/step/datasource"
 	"muster/provision/snapshot"
 )
 

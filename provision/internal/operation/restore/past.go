@@ -9,11 +9,10 @@ import (
 	"time"
 
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/datasource"
-	"muster/provision/internal/cluster/inspect"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/actual"
 	"muster/provision/internal/host/planning"
+	"muster/provision/internal/step/datasource"
 	"muster/provision/internal/workstation"
 )
 
@@ -57,7 +56,7 @@ func (p *Past) Learn(ctx context.Context, s *converge.State, found []datasource.
 	if s.Seen == nil {
 		tools := &datasource.Reader{Unlocked: true}
 		defer tools.TidyAll(ctx, s.Run)
-		inspect.Run(ctx, s, inspect.Options{Looked: true, Tools: tools})
+		s.ReadCluster(ctx, converge.ReadOptions{Looked: true, Tools: tools})
 	}
 	known := s.Seen.Evidence.Ledger.Value
 	if s.Copy.Is && !workstation.IsSeparate(s.Cluster) { // it describes the original

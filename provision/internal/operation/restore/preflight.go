@@ -4,9 +4,8 @@ import (
 	"context"
 
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/datasource"
-	"muster/provision/internal/cluster/inspect"
 	"muster/provision/internal/engine"
+	"muster/provision/internal/step/datasource"
 	"muster/provision/internal/step/preflight"
 )
 
@@ -23,7 +22,7 @@ func (s *Restore) Preflight(ctx context.Context) error {
 	if err := preflight.Outdated(s.Run, s.PKI); err != nil {
 		return err
 	}
-	if err := inspect.CheckHosts(s.State, s.evidence(ctx)); err != nil {
+	if err := s.CheckHosts(s.evidence(ctx)); err != nil {
 		return err
 	}
 	found, err := preflight.Examiner{Run: s.Run, Store: s.PKI}.Examine(s.Hosts,

@@ -9,12 +9,12 @@ import (
 
 	"muster/kvserver/report"
 	"muster/provision/base/plural"
-	"muster/provision/internal/cluster/datasource"
-	"muster/provision/internal/cluster/inspect"
+	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/actual"
+	"muster/provision/internal/step/datasource"
 	"muster/provision/internal/workstation"
 	"muster/provision/snapshot"
 )
@@ -122,7 +122,7 @@ func hasDataNow(h *engine.Host) bool { return h.Facts.Data == actual.DataFilled 
 // evidence reads the hosts and the backup store, once.
 func (s *Restore) evidence(ctx context.Context) *collector.Result {
 	if s.replaced.evidence == nil {
-		s.replaced.evidence = inspect.Run(ctx, s.State, inspect.Options{Looked: true, Tools: s.tools()})
+		s.replaced.evidence = s.ReadCluster(ctx, converge.ReadOptions{Looked: true, Tools: s.tools()})
 	}
 	return s.replaced.evidence
 }

@@ -11,7 +11,6 @@ import (
 
 	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/datasource"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/actual"
@@ -19,6 +18,7 @@ import (
 	"muster/provision/internal/host/phase"
 	"muster/provision/internal/host/planning"
 	"muster/provision/internal/operation/restore/strategy"
+	"muster/provision/internal/step/datasource"
 	"muster/provision/snapshot"
 )
 

@@ -17,8 +17,8 @@ import (
 	"muster/provision/archive"
 	"muster/provision/base/scratch"
 	"muster/provision/hint"
-	"muster/provision/internal/cluster/datasource"
 	"muster/provision/internal/engine"
+	"muster/provision/internal/step/datasource"
 	"muster/provision/internal/workstation"
 	"muster/provision/snapshot"
 )
@@ -157,7 +157,7 @@ func (s *Restore) readRevision(ctx context.Context, span archive.Span) error {
 		return err
 	}
 	defer remove()
-	return datasource.WithBackup(ctx, s.State, s.tools(), datasource.BackupPlace(s.Cluster), func(r archive.Reader) error {
+	return datasource.WithBackup(ctx, s.Sources(), s.tools(), datasource.BackupPlace(s.Cluster), func(r archive.Reader) error {
 		state, err := r.SaveOf(ctx, span, span.To, filepath.Join(dir, "state.db"))
 		if err == nil {
 			s.replaced.past.saw(state.Revision)

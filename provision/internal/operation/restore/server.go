@@ -8,9 +8,9 @@ import (
 
 	"muster/pki"
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/datasource"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/hostdata"
+	"muster/provision/internal/step/datasource"
 	"muster/provision/internal/step/install"
 	"muster/provision/internal/step/switchover"
 	"muster/provision/remote"
@@ -56,7 +56,7 @@ func (s buildingMusterd) build(ctx context.Context, h *engine.Host) error {
 		flags = append(flags, fmt.Sprint("--revision=", s.Contents.Revision))
 	}
 	return h.Change(ctx, "built the new database in "+datasource.BuiltDir(h), func(ctx context.Context) (err error) {
-		*s.builtOn(h), err = s.tools().StartBuild(ctx, s.State, placedOn(h), flags...).Finish(nil)
+		*s.builtOn(h), err = s.tools().StartBuild(ctx, s.Sources(), placedOn(h), flags...).Finish(nil)
 		return err
 	})
 }
@@ -134,7 +134,7 @@ func (s *Restore) switchPrograms(ctx context.Context, h *engine.Host) error {
 	if _, spared := s.supply.spared.Load(h); !spared {
 		return nil
 	}
-	if server := converge.ProgramPath(h, converge.ServerProgram); server != switchover.Installed(server) {
+	if server := install.ProgramPath(h, install.ServerProgram); server != switchover.Installed(server) {
 		s.tools().ProgramsReplaced(h)
 	}
 	if err := switchover.Switch(ctx, h); err != nil {

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/inspect"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/phase"
@@ -22,7 +21,7 @@ type Damage struct {
 // DamageSince returns what has to be repaired before the last steps of a restore; nil for nothing.
 // It reads the cluster as status does, so that both name the same command.
 func DamageSince(ctx context.Context, s *converge.State, restore phase.State) *Damage {
-	seen := inspect.Run(ctx, s, inspect.Options{Looked: true})
+	seen := s.ReadCluster(ctx, converge.ReadOptions{Looked: true})
 	if f, found := seen.Findings.Rebuild(); found {
 		serves := slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Member.Serves })
 		return &Damage{Finding: f, Total: !serves && f.Next.Verb == diagnosis.Restore}
@@ -41,7 +40,7 @@ func DamageSince(ctx context.Context, s *converge.State, restore phase.State) *D
 	return &Damage{Finding: f}
 }
 
-// Extent describes the damage to package course.
+// Extent describes the damage to package strategy.
 func (d *Damage) Extent() strategy.Damage {
 	if d.Total {
 		return strategy.Total

@@ -11,10 +11,9 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/datasource"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/hostdata"
+	"muster/provision/internal/step/datasource"
 	"muster/provision/internal/step/install"
 	"muster/provision/remote"
 	"muster/templates/shellword"
@@ -61,7 +60,7 @@ func (s *Restore) copyFrom(ctx context.Context, first *engine.Host, hosts []*eng
 	}
 	var copies atomic.Int64
 	source := install.CopySource{
-		Host: first, Program: converge.ProgramPath(first, converge.ClientProgram), Files: []string{Placed(first)},
+		Host: first, Program: install.ProgramPath(first, install.ClientProgram), Files: []string{Placed(first)},
 		Upload: max(upload, time.Duration(s.Contents.Size/slowestCopy)*time.Second),
 	}
 	source.Copy(ctx, s.Run, hosts, func(h *engine.Host, origins []remote.Origin) error {

@@ -9,13 +9,13 @@ import (
 
 	"muster/provision/base/plural"
 	"muster/provision/base/scratch"
-	"muster/provision/internal/cluster/datasource"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/actual"
 	"muster/provision/internal/host/phase"
 	"muster/provision/internal/operation/restore/strategy"
+	"muster/provision/internal/step/datasource"
 	"muster/provision/internal/step/switchover"
 	"muster/provision/internal/workstation"
 	"muster/provision/remote"
@@ -96,7 +96,7 @@ func (s *Restore) presentHost(ctx context.Context) string {
 		h := s.Hosts[slices.IndexFunc(s.Hosts, func(h *engine.Host) bool { return h.Name == c.Name })]
 		isPresent := s.hasHistory(h) && !c.InMemory && c.Serves == s.replaced.live
 		knowsRevision := max(c.Holds.Revision, c.Data.Revision) > 0
-		if isPresent && knowsRevision && datasource.CanSaveLater(ctx, s.State, h, seen.Of(h.Name).Member.Value.View.DBSize, Room(s.Contents.Size)) {
+		if isPresent && knowsRevision && datasource.CanSaveLater(ctx, s.Sources(), h, seen.Of(h.Name).Member.Value.View.DBSize, Room(s.Contents.Size)) {
 			return c.Name
 		}
 	}
@@ -130,7 +130,7 @@ func (s *Restore) saveAside(ctx context.Context, begun actual.Restoring) error {
 	if begun.Unsaved == "" {
 		return nil
 	}
-	saved, complete, err := s.tools().SaveReplaced(ctx, s.State, begun, snapshot.Place{Dir: s.Members.BackupDir(beforeDir), Recipient: s.Cluster.Backup.EncryptTo()})
+	saved, complete, err := s.tools().SaveReplaced(ctx, s.Sources(), begun, snapshot.Place{Dir: s.Members.BackupDir(beforeDir), Recipient: s.Cluster.Backup.EncryptTo()})
 	if err != nil {
 		if !begun.Recovers { // the snapshot of an earlier run lacks what the old members have written since
 			s.Before = ""
@@ -236,7 +236,7 @@ func (s *Restore) saveStopped(ctx context.Context, dir string) error {
 	err := errors.New("no host has data that can be read")
 	for _, c := range diagnosis.Rebuild(s.evidence(ctx).Observation, diagnosis.Request{}).Copies {
 		var contents snapshot.Contents
-		if s.Before, contents, err = s.tools().Keep(ctx, s.State, c.Name, dir); err == nil {
+		if s.Before, contents, err = s.tools().Keep(ctx, s.Sources(), c.Name, dir); err == nil {
 			s.replaced.past.saw(contents.Revision)
 			s.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %s, from %s",
 				s.Before, contents.Revision, plural.Of(contents.Keys, "key"), c.Name))

@@ -30,6 +30,22 @@ type Source interface {
 // Programs installs the programs of a source.
 type Programs struct{ Source }
 
+// The names of the programs on a host.
+const (
+	ServerProgram = "musterd"
+	ClientProgram = "musterctl"
+)
+
+// ProgramPath returns where a program is on the host.
+func ProgramPath(h *engine.Host, program string) string {
+	for _, b := range h.Want.Binaries {
+		if b.Program == program {
+			return b.Path
+		}
+	}
+	return program
+}
+
 // For returns the content of a program for a host.
 func (p Programs) For(ctx context.Context, h *engine.Host, b desired.Binary) (*remote.Payload, error) {
 	if b.Program == desired.ImageProgram {

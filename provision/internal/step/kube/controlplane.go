@@ -58,7 +58,7 @@ func Connect(ctx context.Context, r *engine.Run, h *engine.Host) error {
 	return fmt.Errorf("%s cannot be reached", h.Name)
 }
 
-// Caller describes one of the Machines to package evidence.
+// Caller describes one of the Machines to package collector.
 func Caller(r *engine.Run, h *engine.Host) collector.Caller {
 	listed := slices.ContainsFunc(r.APIServers, func(a *engine.Host) bool { return cmp.Or(a.Controller(), a) == h && !a.OnlyCalls })
 	return collector.Caller{Name: h.Name, Listed: listed, Connect: func(ctx context.Context) (*remote.Host, error) {

@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"muster/provision/hint"
-	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/phase"
+	"muster/provision/internal/step/install"
 	"muster/provision/internal/step/switchover"
 	"muster/provision/remote"
 )
@@ -23,11 +23,11 @@ func etcdCopy(h *engine.Host) string {
 }
 
 // etcd returns the path of that program on a host.
-func (r *Reader) etcd(ctx context.Context, s *converge.State, h *engine.Host) (string, error) {
+func (r *Reader) etcd(ctx context.Context, s *Run, h *engine.Host) (string, error) {
 	if h.Unit().IsPod() {
 		return uploadEtcd(ctx, s, h)
 	}
-	installed := switchover.Installed(converge.ProgramPath(h, converge.ServerProgram))
+	installed := switchover.Installed(install.ProgramPath(h, install.ServerProgram))
 	if _, exists := h.Facts.Files[installed]; !exists { // a reset has removed it, and kept the data
 		return uploadEtcd(ctx, s, h)
 	}
@@ -40,12 +40,12 @@ func (r *Reader) etcd(ctx context.Context, s *converge.State, h *engine.Host) (s
 	return result.Stdout, err
 }
 
-func uploadEtcd(ctx context.Context, s *converge.State, h *engine.Host) (string, error) {
+func uploadEtcd(ctx context.Context, s *Run, h *engine.Host) (string, error) {
 	if h.Server.Binary == "" {
 		cause := errors.New("the data of an etcd cannot be read without that etcd, which the host lacks or has only in a pod")
 		return "", hint.Add(cause, "write its path as server.binary into the inventory, or restore the last backup: muster restore FILE")
 	}
-	program, err := s.Programs.Find(ctx, converge.ServerProgram, h.Server.Binary, h.Facts.Architecture())
+	program, err := s.Programs.Find(ctx, install.ServerProgram, h.Server.Binary, h.Facts.Architecture())
 	if err != nil {
 		return "", engine.Local(err)
 	}
@@ -54,11 +54,11 @@ func uploadEtcd(ctx context.Context, s *converge.State, h *engine.Host) (string,
 
 // CanSaveLater reports whether SaveReplaced will be able to read the present data of a host. dataBytes is its size, and
 // newBytes the space that the restore takes until then.
-func CanSaveLater(ctx context.Context, s *converge.State, h *engine.Host, dataBytes, newBytes int64) bool {
+func CanSaveLater(ctx context.Context, s *Run, h *engine.Host, dataBytes, newBytes int64) bool {
 	if h.Facts.MemberFile != "" {
 		return true
 	}
-	if _, err := s.Programs.Find(ctx, converge.ServerProgram, "", h.Facts.Architecture()); err != nil {
+	if _, err := s.Programs.Find(ctx, install.ServerProgram, "", h.Facts.Architecture()); err != nil {
 		return false
 	}
 	keepsImage := h.Server.Binary != "" && strings.Contains(h.Facts.Files[h.Unit().Path].Text, h.Want.Image)

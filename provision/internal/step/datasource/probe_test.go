@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"muster/provision/hint"
-	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/engine"
 	"muster/provision/inventory"
 )
@@ -18,7 +17,7 @@ func TestHintForAStoreThatRefusesTheMember(t *testing.T) {
 		{"/mnt/backup", "mkdir x: read-only file system", "the hint of the member"},
 		{"s3://bucket/prod", "open keys: permission denied", "the hint of the member"},
 	} {
-		s := &converge.State{Run: &engine.Run{Cluster: &inventory.Cluster{Backup: &inventory.Backup{To: c.to}}}}
+		s := &Run{Run: &engine.Run{Cluster: &inventory.Cluster{Backup: &inventory.Backup{To: c.to}}}}
 		if got := hint.Of(probeResult{Error: c.cause, Hint: "the hint of the member"}.ofMember(s, h)); !strings.HasSuffix(got, c.want) {
 			t.Errorf("%s, %s: the hint is %q, want %q", c.to, c.cause, got, c.want)
 		}

@@ -9,7 +9,6 @@ import (
 
 	"muster/kvserver/report"
 	"muster/provision/hint"
-	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
@@ -25,7 +24,7 @@ esac`
 
 // VerifySending is VerifyBackup for an etcd. It tests a bucket from every host, and runs the scheduled
 // snapshot of each host whose last one has not reached the location. Only one of them uploads.
-func VerifySending(ctx context.Context, s *converge.State) error {
+func VerifySending(ctx context.Context, s *Run) error {
 	if b := s.Cluster.Backup; !path.IsAbs(b.To) && b.MissingKeys() == nil {
 		// This comes first, because each run of the service pushes an older snapshot off the host.
 		// rclone can return an object as empty while several hosts write, so they take turns.
@@ -50,7 +49,7 @@ func onHost(h *engine.Host, err error) error {
 	return engine.Local(fmt.Errorf("%s: the member runs, but %w", h.Name, err))
 }
 
-func send(ctx context.Context, s *converge.State, h *engine.Host) error {
+func send(ctx context.Context, s *Run, h *engine.Host) error {
 	service := h.Want.Paths.BackupService
 	readLog := "read the reason with muster exec " + h.Name + " -- journalctl -u " + service
 	var before report.Sent
@@ -86,7 +85,7 @@ func send(ctx context.Context, s *converge.State, h *engine.Host) error {
 }
 
 // isRecent reports whether status would accept the result of a host.
-func isRecent(s *converge.State, h *engine.Host, sent report.Sent) bool {
+func isRecent(s *Run, h *engine.Host, sent report.Sent) bool {
 	view := s.Roster.Views[h.Name]
 	newest, _ := collector.SentOf(sent, fmt.Sprintf("%x", view.ClusterID), view.Revision)
 	return !diagnosis.IsLate(newest, time.Now(), calendar.MaxGap(s.Cluster.Backup.Schedule))

@@ -16,7 +16,6 @@ import (
 	"muster/kvserver/report"
 	"muster/provision/base/meter"
 	"muster/provision/base/scratch"
-	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/actual"
@@ -35,7 +34,7 @@ type formerData struct {
 
 // SaveReplaced saves the state that a restore has replaced, from the most complete data of its stopped
 // members. complete reports that it has every acknowledged write.
-func (r *Reader) SaveReplaced(ctx context.Context, s *converge.State, begun actual.Restoring, place snapshot.Place) (_ *snapshot.Saved, complete bool, err error) {
+func (r *Reader) SaveReplaced(ctx context.Context, s *Run, begun actual.Restoring, place snapshot.Place) (_ *snapshot.Saved, complete bool, err error) {
 	found, state := make([]formerData, len(s.Hosts)), collector.TargetOf(s.Run).Phase()
 	err = s.On(s.Hosts, func(h *engine.Host) (err error) {
 		found[slices.Index(s.Hosts, h)], err = r.inspectFirst(ctx, s, h, formerPlaces(h, state))
@@ -53,7 +52,7 @@ func (r *Reader) SaveReplaced(ctx context.Context, s *converge.State, begun actu
 
 // saveBest saves the first of some copies that can be read, as the state at a time.
 func (r *Reader) saveBest(
-	ctx context.Context, s *converge.State, copies []formerData, at time.Time, place snapshot.Place,
+	ctx context.Context, s *Run, copies []formerData, at time.Time, place snapshot.Place,
 ) (saved *snapshot.Saved, complete bool, err error) {
 	for _, c := range copies {
 		if saved, err = r.saveFormer(ctx, s, c, at, place); !errors.Is(err, ErrUnreadable) {
@@ -81,7 +80,7 @@ func formerPlaces(h *engine.Host, restore phase.State) (places []string) {
 }
 
 // inspectFirst reads the first of some directories that exists.
-func (r *Reader) inspectFirst(ctx context.Context, s *converge.State, h *engine.Host, places []string) (formerData, error) {
+func (r *Reader) inspectFirst(ctx context.Context, s *Run, h *engine.Host, places []string) (formerData, error) {
 	result, err := h.Remote.Run(ctx, remote.Command{Label: "look for the old data", Script: firstScript, Args: places})
 	if err != nil || result.Stdout == "" {
 		return formerData{}, err
@@ -130,7 +129,7 @@ func (c formerData) hasAllOf(copies []formerData) bool {
 }
 
 func (r *Reader) saveFormer(
-	ctx context.Context, s *converge.State, c formerData, at time.Time, place snapshot.Place,
+	ctx context.Context, s *Run, c formerData, at time.Time, place snapshot.Place,
 ) (*snapshot.Saved, error) {
 	origin := snapshot.Origin{Cluster: s.Cluster.Name, ClusterID: c.Cluster, Member: c.Host.Name, MemberID: c.Member, ServerVersion: version.Version}
 	if err := makeBackupDir(place.Dir); err != nil {

@@ -1,4 +1,4 @@
-package inspect
+package converge
 
 import (
 	"cmp"
@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/baseline"
@@ -17,7 +16,7 @@ import (
 
 // Pictures are the machines of a run as they are now, and as they were when they last worked.
 type Pictures struct {
-	s        *converge.State
+	s        *State
 	saved    map[string]baseline.Picture
 	taking   sync.WaitGroup
 	machines []*machinePictures
@@ -29,7 +28,7 @@ type machinePictures struct {
 }
 
 // StartPictures begins to take the pictures of the connected machines, beside other readings.
-func StartPictures(ctx context.Context, s *converge.State) *Pictures {
+func (s *State) StartPictures(ctx context.Context) *Pictures {
 	p := &Pictures{s: s, saved: workstation.ReadPictures(s.Cluster)}
 	p.take(ctx, s.Hosts, baseline.Read)
 	return p
@@ -79,7 +78,7 @@ func (p *Pictures) save(machines []*machinePictures) {
 
 // KeepPictures follows an operation that has verified the cluster. A machine whose kube-apiserver does not work
 // keeps its earlier picture, apart from what muster installs.
-func KeepPictures(ctx context.Context, s *converge.State) {
+func (s *State) KeepPictures(ctx context.Context) {
 	p := &Pictures{s: s, saved: workstation.ReadPictures(s.Cluster)}
 	callers := kube.Machines(s.Run)
 	if s.Copy.Is { // they are those of the original
@@ -103,8 +102,8 @@ func KeepPictures(ctx context.Context, s *converge.State) {
 	p.save(p.machines)
 }
 
-// Change is a difference on a machine since the time at which it last worked.
-type Change struct {
+// MachineChange is a difference on a machine since the time at which it last worked.
+type MachineChange struct {
 	baseline.Change
 	Machine string
 	Since   time.Time
@@ -112,7 +111,7 @@ type Change struct {
 
 // Explain returns the changes on the machines that the findings concern, the most likely cause first. Without
 // a problem, it remembers the other machines as they are.
-func (p *Pictures) Explain(ctx context.Context, found diagnosis.Findings) (all []Change) {
+func (p *Pictures) Explain(ctx context.Context, found diagnosis.Findings) (all []MachineChange) {
 	p.take(ctx, kube.Machines(p.s.Run), baseline.Read)
 	p.taking.Wait()
 	_, unhealthy := found.First()
@@ -126,11 +125,11 @@ func (p *Pictures) Explain(ctx context.Context, found diagnosis.Findings) (all [
 			continue
 		}
 		for _, c := range m.now.Since(m.worked, symptoms) {
-			all = append(all, Change{c, m.name, m.worked.Taken})
+			all = append(all, MachineChange{c, m.name, m.worked.Taken})
 		}
 	}
 	p.save(sound)
-	slices.SortStableFunc(all, func(a, b Change) int { return cmp.Or(b.Weight-a.Weight, b.Time.Compare(a.Time)) })
+	slices.SortStableFunc(all, func(a, b MachineChange) int { return cmp.Or(b.Weight-a.Weight, b.Time.Compare(a.Time)) })
 	return all
 }
 

@@ -1,4 +1,4 @@
-package inspect
+package converge
 
 import (
 	"context"
@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"muster/kvserver/report"
-	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/workstation"
@@ -14,7 +13,7 @@ import (
 
 // Remember notes in the ledger how far a cluster has come, so that a later command notices if all
 // members are set back. It keeps the older state while a finding depends on it.
-func Remember(s *converge.State, r *collector.Result) {
+func (s *State) Remember(r *collector.Result) {
 	if r.Evidence.Ledger.State == collector.Failed || len(r.Findings.Having(diagnosis.KeepsLedger)) > 0 {
 		return
 	}
@@ -27,13 +26,13 @@ func Remember(s *converge.State, r *collector.Result) {
 	if best >= 0 {
 		told := r.Evidence.Hosts[best].History.Value
 		told.Revision = r.Hosts[best].Member.Revision
-		remember(s, r.Hosts[best].ClusterID, told)
-		RememberKubernetes(s, r)
+		s.rememberHistory(r.Hosts[best].ClusterID, told)
+		s.RememberKubernetes(r)
 	}
 }
 
 // RememberKubernetes notes which Kubernetes a cluster holds, unless the ledger has one that is lost. The result may be nil.
-func RememberKubernetes(s *converge.State, r *collector.Result) {
+func (s *State) RememberKubernetes(r *collector.Result) {
 	if r == nil || r.Evidence.Held.State != collector.Present {
 		return
 	}
@@ -53,7 +52,7 @@ func RememberKubernetes(s *converge.State, r *collector.Result) {
 // RememberVerified is Remember for a cluster that an operation has just verified. Members that
 // it has started could not be compared with the ledger before. If they seem to lack writes, or do not
 // answer, it keeps the ledger and returns true.
-func RememberVerified(ctx context.Context, s *converge.State) (doubtful bool) {
+func (s *State) RememberVerified(ctx context.Context) (doubtful bool) {
 	h := s.Hosts[0]
 	known, history := collector.ReadLedger(s.Cluster).Value, collector.ReadHistory(ctx, collector.TargetHost(h))
 	told := history.Value
@@ -65,10 +64,10 @@ func RememberVerified(ctx context.Context, s *converge.State) (doubtful bool) {
 	if known.History == told.History && (relation == report.Behind || relation == report.Forked) {
 		return true
 	}
-	return !remember(s, clusterID, told)
+	return !s.rememberHistory(clusterID, told)
 }
 
-func remember(s *converge.State, clusterID string, told report.History) (current bool) {
+func (s *State) rememberHistory(clusterID string, told report.History) (current bool) {
 	lineage, _ := told.Lineage.MarshalText() // it never fails
 	hasLineage := len(told.Lineage.Terms) > 0
 	current = true // also if the ledger cannot be opened
@@ -89,8 +88,8 @@ func remember(s *converge.State, clusterID string, told report.History) (current
 	return current
 }
 
-// Forget notes that the operator has given up the data of the cluster. A ledger that cannot be read stays as it is.
-func Forget(s *converge.State) {
+// ForgetCluster notes that the operator has given up the data of the cluster. A ledger that cannot be read stays as it is.
+func (s *State) ForgetCluster() {
 	if collector.ReadLedger(s.Cluster).Value.ClusterID != "" {
 		workstation.NoteInLedger(s.Cluster, s.Log, (*workstation.Ledger).Delete)
 	}

@@ -17,7 +17,6 @@ import (
 	"muster/kvserver/report"
 	"muster/provision/base/meter"
 	"muster/provision/base/scratch"
-	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/hostdata"
 	"muster/provision/remote"
@@ -34,7 +33,7 @@ type Held struct {
 func (f Held) String() string { return f.Host.Name + ":" + f.Path }
 
 // ParseHeld understands HOST:PATH, where HOST is one of the run.
-func ParseHeld(s *converge.State, name string) Held {
+func ParseHeld(s *Run, name string) Held {
 	host, file, _ := strings.Cut(name, ":")
 	return Held{hostNamed(s, host), file}
 }
@@ -133,7 +132,7 @@ func (f Held) Fetch(ctx context.Context, to string) (snapshot.Contents, error) {
 }
 
 // Describe returns what a snapshot holds. It fetches an excerpt with the users, and with values that Kubernetes has encrypted.
-func (r *Reader) Describe(ctx context.Context, s *converge.State, f Held, excerpt string) (snapshot.Contents, error) {
+func (r *Reader) Describe(ctx context.Context, s *Run, f Held, excerpt string) (snapshot.Contents, error) {
 	var found report.Snapshot
 	text, err := r.derive(ctx, s, f, "--excerpt", excerpt)
 	if err == nil {
@@ -143,12 +142,12 @@ func (r *Reader) Describe(ctx context.Context, s *converge.State, f Held, excerp
 }
 
 // FetchSequel fetches a snapshot without its changes up to a revision.
-func (r *Reader) FetchSequel(ctx context.Context, s *converge.State, f Held, after int64, to string) error {
+func (r *Reader) FetchSequel(ctx context.Context, s *Run, f Held, after int64, to string) error {
 	_, err := r.derive(ctx, s, f, fmt.Sprint("--sequel-after=", after), to)
 	return err
 }
 
-func (r *Reader) derive(ctx context.Context, s *converge.State, f Held, flag, to string) (output string, err error) {
+func (r *Reader) derive(ctx context.Context, s *Run, f Held, flag, to string) (output string, err error) {
 	program, err := r.Program(ctx, s, f.Host)
 	if err != nil {
 		return "", err

@@ -18,7 +18,6 @@ import (
 	"muster/kvserver/report"
 	"muster/provision/etcdclient"
 	"muster/provision/hint"
-	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/etcd/connpool"
 	"muster/provision/inventory"
@@ -43,7 +42,7 @@ var errNoProbe = errors.New("this member cannot test the location of the continu
 
 // VerifyBackup has every member write, read and list an object in the store, and waits until the leader
 // has completed the backup.
-func VerifyBackup(ctx context.Context, s *converge.State) error {
+func VerifyBackup(ctx context.Context, s *Run) error {
 	var done atomic.Bool
 	for range electionRounds {
 		err := s.On(s.Hosts, func(h *engine.Host) error {
@@ -74,7 +73,7 @@ func VerifyBackup(ctx context.Context, s *converge.State) error {
 	return hint.Add(errors.New("no leader has written the continuous backup"), "run muster status")
 }
 
-func (r probeResult) failure(s *converge.State) error {
+func (r probeResult) failure(s *Run) error {
 	if s.Cluster.SendsSnapshots() {
 		return hint.Add(fmt.Errorf("no snapshot can be sent to %s: %s", s.Cluster.Backup.To, r.Error), r.Hint)
 	}
@@ -82,7 +81,7 @@ func (r probeResult) failure(s *converge.State) error {
 }
 
 // ofMember is failure with the fix for a directory of another user.
-func (r probeResult) ofMember(s *converge.State, h *engine.Host) error {
+func (r probeResult) ofMember(s *Run, h *engine.Host) error {
 	if dir, user := s.Cluster.Backup.To, h.Want.Account.User; path.IsAbs(dir) && strings.Contains(r.Error, "permission denied") {
 		r.Hint = fmt.Sprintf("give the user %s the same ID on every host, let it write to %s, and run muster apply; if only this cluster uses that directory: %s",
 			user, dir, shellword.Join("muster", "exec", h.Name, "--", "chown", "-RH", user, dir))
@@ -98,7 +97,7 @@ func (r probeResult) warn(h *engine.Host) {
 }
 
 // askMember has the member itself test the store: with its user, its sandbox or its pod.
-func askMember(ctx context.Context, s *converge.State, h *engine.Host, query string) (result probeResult, err error) {
+func askMember(ctx context.Context, s *Run, h *engine.Host, query string) (result probeResult, err error) {
 	config, err := etcdclient.TLS(s.Members.CA, s.Members.Client)
 	if err != nil {
 		return result, err
@@ -130,7 +129,7 @@ func askMember(ctx context.Context, s *converge.State, h *engine.Host, query str
 
 // ProbeBackup returns why a host whose facts are known cannot use the store. It tests the settings of
 // the inventory, which may not be installed yet, and those of a running member.
-func ProbeBackup(ctx context.Context, s *converge.State, tools *Reader, h *engine.Host) error {
+func ProbeBackup(ctx context.Context, s *Run, tools *Reader, h *engine.Host) error {
 	inBucket := strings.HasPrefix(s.Cluster.Backup.To, "s3://")
 	// A test of a directory as root would prove nothing.
 	testsInventory := inBucket && s.Cluster.Backup.MissingKeys() == nil
@@ -179,7 +178,7 @@ func withStore(b *inventory.Backup, label string, program []string, args ...stri
 	}
 }
 
-func probeInventory(ctx context.Context, s *converge.State, tools *Reader, h *engine.Host) error {
+func probeInventory(ctx context.Context, s *Run, tools *Reader, h *engine.Host) error {
 	program, err := tools.Program(ctx, s, h)
 	if err != nil {
 		return fmt.Errorf("the location of the continuous backup cannot be tested: %w", err)
@@ -187,7 +186,7 @@ func probeInventory(ctx context.Context, s *converge.State, tools *Reader, h *en
 	return probeWith(ctx, s, h, program)
 }
 
-func probeWith(ctx context.Context, s *converge.State, h *engine.Host, program string) error {
+func probeWith(ctx context.Context, s *Run, h *engine.Host, program string) error {
 	_, err := h.Remote.Run(ctx, withStore(s.Cluster.Backup, "test the location of the continuous backup", []string{program, "archive"},
 		"probe", s.Cluster.Backup.To))
 	var failed *remote.CommandError

@@ -18,7 +18,6 @@ import (
 	"muster/provision/archive"
 	"muster/provision/base/scratch"
 	"muster/provision/hint"
-	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/hostdata"
 	"muster/provision/internal/step/install"
@@ -83,7 +82,7 @@ func LocalServer(ctx context.Context, programs install.Source, dir string) (stri
 	if err != nil {
 		return "", err
 	}
-	musterd, err := programs.Find(ctx, converge.ServerProgram, "", platform)
+	musterd, err := programs.Find(ctx, install.ServerProgram, "", platform)
 	if err != nil {
 		return "", err
 	}
@@ -116,7 +115,7 @@ var ErrEmpty = hint.Add(errors.New("there is no backup"),
 
 // WithBackup calls do with a reader of the place. It uses the hosts that are connected; their facts
 // must be known. The caller tidies up after the tools.
-func WithBackup(ctx context.Context, s *converge.State, tools *Reader, place archive.Place, do func(archive.Reader) error) error {
+func WithBackup(ctx context.Context, s *Run, tools *Reader, place archive.Place, do func(archive.Reader) error) error {
 	if !OnHosts(s.Cluster, place) {
 		return Here(ctx, s.Programs.Source, s.Cluster.Backup, place, do)
 	}
@@ -206,7 +205,7 @@ const patience = 20 * time.Second
 
 // Spans returns the spans of the cluster's continuous backup, for an operation that can go on
 // without them.
-func Spans(ctx context.Context, s *converge.State, tools *Reader) (spans []archive.Span, err error) {
+func Spans(ctx context.Context, s *Run, tools *Reader) (spans []archive.Span, err error) {
 	err = WithBackup(ctx, s, tools, BackupPlace(s.Cluster), func(r archive.Reader) (err error) {
 		ctx, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/actual"
@@ -17,7 +16,7 @@ import (
 
 // SaveStopped saves each history that the stopped members have, from its most complete data. That of most hosts comes
 // first. It fails if data that cannot be read may have further writes.
-func (r *Reader) SaveStopped(ctx context.Context, s *converge.State, place snapshot.Place) (all []*snapshot.Saved, _ error) {
+func (r *Reader) SaveStopped(ctx context.Context, s *Run, place snapshot.Place) (all []*snapshot.Saved, _ error) {
 	state := collector.TargetOf(s.Run).Phase()
 	onlyAside := len(s.Only(func(h *engine.Host) bool { return h.Facts.Data == actual.DataFilled })) == 0
 	found := make([]formerData, len(s.Hosts))

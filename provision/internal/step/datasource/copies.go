@@ -16,10 +16,10 @@ import (
 
 	"muster/kvserver/report"
 	"muster/provision/hint"
-	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/actual"
 	"muster/provision/internal/host/hostdata"
+	"muster/provision/internal/step/install"
 	"muster/provision/internal/step/switchover"
 	"muster/provision/remote"
 )
@@ -37,20 +37,20 @@ type Reader struct {
 // Temporary returns the files that a Reader creates on a host. The program is in a directory from
 // which programs can run.
 func Temporary(h *engine.Host) (program, snapshot string) {
-	dir := cmp.Or(h.Facts.Restrictions.ToolDir, path.Dir(converge.ProgramPath(h, converge.ClientProgram)))
+	dir := cmp.Or(h.Facts.Restrictions.ToolDir, path.Dir(install.ProgramPath(h, install.ClientProgram)))
 	return path.Join(dir, ".muster-salvage"), h.DataDir().Sibling(hostdata.SalvagedSuffix)
 }
 
 // Program returns the path of this release's musterd on a host, and uploads it if necessary.
-func (r *Reader) Program(ctx context.Context, s *converge.State, h *engine.Host) (string, error) {
+func (r *Reader) Program(ctx context.Context, s *Run, h *engine.Host) (string, error) {
 	if known := r.program(h); known != "" {
 		return known, nil
 	}
-	program, err := s.Programs.Find(ctx, converge.ServerProgram, "", h.Facts.Architecture())
+	program, err := s.Programs.Find(ctx, install.ServerProgram, "", h.Facts.Architecture())
 	if err != nil {
 		return "", engine.Local(err)
 	}
-	name, err := findProgram(ctx, h, program.SHA256(), converge.ProgramPath(h, converge.ServerProgram), h.Want.Paths.Sender, r.temporary(h)[0])
+	name, err := findProgram(ctx, h, program.SHA256(), install.ProgramPath(h, install.ServerProgram), h.Want.Paths.Sender, r.temporary(h)[0])
 	if err != nil {
 		return "", err
 	}
@@ -114,7 +114,7 @@ func (r *Reader) forget(h *engine.Host) {
 }
 
 // Inspect returns how complete the data of a host is; nil if it has none.
-func (r *Reader) Inspect(ctx context.Context, s *converge.State, h *engine.Host) (*report.Data, error) {
+func (r *Reader) Inspect(ctx context.Context, s *Run, h *engine.Host) (*report.Data, error) {
 	if h.Facts.Data != actual.DataFilled {
 		return nil, nil
 	}

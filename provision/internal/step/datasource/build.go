@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"muster/kvserver/report"
-	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/hostdata"
 	"muster/provision/remote"
@@ -26,7 +25,7 @@ func CanBuild(hosts []*engine.Host) bool {
 
 // InUse has the host of a snapshot compute what a musterd counts for its quota after a restore that begins at a
 // revision; 0 for that of the snapshot.
-func (r *Reader) InUse(ctx context.Context, s *converge.State, f Held, revision int64) (int64, error) {
+func (r *Reader) InUse(ctx context.Context, s *Run, f Held, revision int64) (int64, error) {
 	program, err := r.Program(ctx, s, f.Host)
 	if err != nil {
 		return 0, err
@@ -61,7 +60,7 @@ type Build struct {
 }
 
 // StartBuild runs musterd prepare for a snapshot, on the host that has it.
-func (r *Reader) StartBuild(ctx context.Context, s *converge.State, f Held, flags ...string) *Build {
+func (r *Reader) StartBuild(ctx context.Context, s *Run, f Held, flags ...string) *Build {
 	input, feed := io.Pipe()
 	b := &Build{input: feed, loaded: make(chan struct{}), ended: make(chan struct{})}
 	go func() {

@@ -17,7 +17,6 @@ import (
 	"muster/pki"
 	"muster/provision/base/scratch"
 	"muster/provision/hint"
-	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/engine"
 	"muster/provision/remote"
 	"muster/provision/snapshot"
@@ -28,7 +27,7 @@ var ErrUnreadable = errors.New("the data cannot be read")
 
 // Save saves the data of a host whose member is stopped in a directory of the
 // cluster's backups on the workstation. The file is named after its checksum.
-func (r *Reader) Save(ctx context.Context, s *converge.State, host, dir string) (string, snapshot.Contents, error) {
+func (r *Reader) Save(ctx context.Context, s *Run, host, dir string) (string, snapshot.Contents, error) {
 	h := hostNamed(s, host)
 	_, saved := Temporary(h)
 	if err := r.export(ctx, s, Held{h, saved}); err != nil {
@@ -38,7 +37,7 @@ func (r *Reader) Save(ctx context.Context, s *converge.State, host, dir string) 
 }
 
 // Hold is Save for a snapshot that stays on its host. A restore must follow, which tidies up there.
-func (r *Reader) Hold(ctx context.Context, s *converge.State, host string) (Held, error) {
+func (r *Reader) Hold(ctx context.Context, s *Run, host string) (Held, error) {
 	file, err := workFile(ctx, hostNamed(s, host), "state.db")
 	if err == nil {
 		err = r.export(ctx, s, file)
@@ -58,11 +57,11 @@ func (r *Reader) handOver(ctx context.Context, h *engine.Host, failure error) er
 	return nil
 }
 
-func hostNamed(s *converge.State, name string) *engine.Host {
+func hostNamed(s *Run, name string) *engine.Host {
 	return s.Hosts[slices.IndexFunc(s.Hosts, func(h *engine.Host) bool { return h.Name == name })]
 }
 
-func (r *Reader) export(ctx context.Context, s *converge.State, to Held) error {
+func (r *Reader) export(ctx context.Context, s *Run, to Held) error {
 	h := to.Host
 	if _, err := r.Program(ctx, s, h); err != nil {
 		return err
@@ -90,7 +89,7 @@ func makeBackupDir(dir string) error {
 }
 
 // Keep is Save for a snapshot that this run does not read. The recipient of the inventory encrypts it.
-func (r *Reader) Keep(ctx context.Context, s *converge.State, host, dir string) (string, snapshot.Contents, error) {
+func (r *Reader) Keep(ctx context.Context, s *Run, host, dir string) (string, snapshot.Contents, error) {
 	file, contents, err := r.Save(ctx, s, host, dir)
 	if err == nil {
 		file, err = snapshot.Encrypt(ctx, file, s.Cluster.Backup.EncryptTo())

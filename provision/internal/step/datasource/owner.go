@@ -6,14 +6,13 @@ import (
 	"muster/kvserver/report"
 	"muster/provision/archive"
 	"muster/provision/hint"
-	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/engine"
 )
 
 // CheckOwner refuses a run after which the cluster would write into a location that has the backup of a cluster with
 // another name. spans are those of backup.to. more is added to the hint.
-func CheckOwner(s *converge.State, spans []archive.Span, more string) error {
-	if s.SparesPlace() {
+func CheckOwner(s *Run, spans []archive.Span, more string) error {
+	if s.Spared {
 		return nil
 	}
 	own := report.Writer{Name: s.Cluster.Name, Token: s.Cluster.Token}

@@ -1,6 +1,4 @@
-// Package inspect connects an operation with package evidence. It supplies the facts of the hosts and
-// the tools, and takes the result over into the state of the operation and into the ledger.
-package inspect
+package converge
 
 import (
 	"cmp"
@@ -12,17 +10,16 @@ import (
 
 	"muster/pki"
 	"muster/provision/archive"
-	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/datasource"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
+	"muster/provision/internal/step/datasource"
 	"muster/provision/internal/step/kube"
 	"muster/provision/internal/step/preflight"
 )
 
-// Options say how much is observed.
-type Options struct {
+// ReadOptions say how much is observed.
+type ReadOptions struct {
 	// Unreachable says, in the order of the hosts, why one is not connected. It may be nil.
 	Unreachable []error
 	// Looked says that the facts of the connected hosts are known.
@@ -44,15 +41,15 @@ type Options struct {
 	Fitness bool
 }
 
-// Run observes the hosts of an operation, including those that it leaves out, and sets s.Seen.
-func Run(ctx context.Context, s *converge.State, o Options) *collector.Result {
+// ReadCluster reads the hosts of an operation, including those that it leaves out, and sets s.Seen.
+func (s *State) ReadCluster(ctx context.Context, o ReadOptions) *collector.Result {
 	hosts := slices.Concat(s.Hosts, s.Absent)
 	failed := make([]error, len(hosts))
 	copy(failed, o.Unreachable)
 	var all sync.WaitGroup
 	for i, h := range hosts {
 		if failed[i] == nil && h.Remote != nil && !o.Looked {
-			all.Go(func() { failed[i] = converge.Glance(ctx, h) })
+			all.Go(func() { failed[i] = Glance(ctx, h) })
 		}
 	}
 	all.Wait()
@@ -73,14 +70,14 @@ func Run(ctx context.Context, s *converge.State, o Options) *collector.Result {
 		}
 	}
 	if o.Fitness {
-		examine(s, cluster)
+		s.examineFitness(cluster)
 	}
 	if o.APIServers {
 		cluster.Callers = Callers(s.Run)
 	}
 	own := &datasource.Reader{Unlocked: true}
 	defer own.TidyAll(ctx, s.Run)
-	seen, serving := collector.Read(ctx, cluster, o.forEvidence(s, own))
+	seen, serving := collector.Read(ctx, cluster, o.forCollector(s, own))
 	for i, h := range hosts {
 		h.Serving = serving[i]
 	}
@@ -89,8 +86,8 @@ func Run(ctx context.Context, s *converge.State, o Options) *collector.Result {
 	return seen
 }
 
-// examine notes why apply would refuse each host that was read. The diagnosis has its own rules on clocks, space and data.
-func examine(s *converge.State, cluster collector.Target) {
+// examineFitness notes why apply would refuse each host that was read. The diagnosis has its own rules on clocks, space and data.
+func (s *State) examineFitness(cluster collector.Target) {
 	read := map[string]*collector.Host{}
 	for i, h := range cluster.Hosts {
 		if h.Remote != nil {
@@ -108,7 +105,7 @@ func examine(s *converge.State, cluster collector.Target) {
 	}
 }
 
-func (o Options) forEvidence(s *converge.State, own *datasource.Reader) collector.Options {
+func (o ReadOptions) forCollector(s *State, own *datasource.Reader) collector.Options {
 	read := collector.Options{
 		PKI: s.PKI, IsCopy: s.Copy.Is, Spared: s.SparesPlace(), Thorough: o.Compare, Hashes: o.Compare && !o.NoHashes, EtcdPrefix: o.EtcdPrefix,
 		Inspects: o.APIServers, NewKubernetes: o.NewKubernetes,
@@ -124,14 +121,19 @@ func (o Options) forEvidence(s *converge.State, own *datasource.Reader) collecto
 	return read
 }
 
+// Sources returns the part of the state with which package datasource reads data directories and backups.
+func (s *State) Sources() *datasource.Run {
+	return &datasource.Run{Run: s.Run, Programs: s.Programs, Members: s.Members, Roster: s.Roster, Spared: s.SparesPlace()}
+}
+
 // tools implements collector.Tools.
 type tools struct {
-	s      *converge.State
+	s      *State
 	reader *datasource.Reader
 }
 
 func (t tools) Spans(ctx context.Context) ([]archive.Span, error) {
-	return datasource.Spans(ctx, t.s, t.reader)
+	return datasource.Spans(ctx, t.s.Sources(), t.reader)
 }
 
 // inspectTimeout allows for a large store. The upload of musterd does not count.
@@ -142,7 +144,7 @@ func (t tools) Inspect(ctx context.Context, name string) (collector.Data, error)
 	h := hosts[slices.IndexFunc(hosts, func(h *engine.Host) bool { return h.Name == name })]
 	ctx, cancel := h.WhileProgressing(ctx, inspectTimeout)
 	defer cancel()
-	found, err := t.reader.Inspect(ctx, t.s, h)
+	found, err := t.reader.Inspect(ctx, t.s.Sources(), h)
 	if errors.Is(err, datasource.ErrUnreadable) {
 		return collector.Data{Unusable: err.Error()}, nil
 	}
@@ -151,7 +153,7 @@ func (t tools) Inspect(ctx context.Context, name string) (collector.Data, error)
 
 // CheckHosts refuses to rebuild a cluster on hosts that belong to another one, or with an inventory
 // that is older than the cluster.
-func CheckHosts(s *converge.State, r *collector.Result) error {
+func (s *State) CheckHosts(r *collector.Result) error {
 	found, err := preflight.Examiner{Run: s.Run, Store: s.PKI}.Examine(s.Hosts,
 		preflight.AsRoot(preflight.Mounted, preflight.OwnData, preflight.Record, preflight.Resumable, preflight.StoreKeys))
 	if err != nil {
@@ -171,8 +173,8 @@ func Callers(r *engine.Run) (callers []collector.Caller) {
 	return callers
 }
 
-// Founders reads what shows whether the members of some hosts have ever had a leader.
-func Founders(ctx context.Context, s *converge.State, names []string) diagnosis.Observation {
+// ReadInitialMembers reads what shows whether the members of some hosts have ever had a leader.
+func (s *State) ReadInitialMembers(ctx context.Context, names []string) diagnosis.Observation {
 	reader := &datasource.Reader{Unlocked: true}
 	defer reader.TidyAll(ctx, s.Run)
 	return collector.ReadFounders(ctx, s.Cluster, names, tools{s, reader})
