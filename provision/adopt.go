@@ -61,51 +61,51 @@ func lookSteps(a *adoption.Adoption) []engine.Step {
 			}
 			return nil
 		}),
-		engine.Together("lock", a.Lock),
-		engine.EachHost("facts", converge.GatherFacts),
+		engine.Once("lock", a.Lock),
+		engine.EachHost("facts", converge.ReadFactsAndTimeDisk),
 		engine.EachHost("look", a.Look),
-		engine.Together("survey", a.Survey),
+		engine.Once("survey", a.Survey),
 	}
 }
 
 // adoptSteps is what Adopt does then, in order.
 func adoptSteps(a *adoption.Adoption) []engine.Step {
 	steps := []engine.Step{
-		engine.Together("authority", a.ImportCA),
-		engine.Together("certificates", a.MakeCertificates),
+		engine.Once("authority", a.ImportCA),
+		engine.Once("certificates", a.MakeCertificates),
 	}
 	steps = append(steps, installSteps(a.State, engine.EachHost("check the binary", a.CheckProgram))...)
-	steps = append(steps, engine.EachHost("prepare", a.Prepare), engine.Together("user", a.AddUser))
+	steps = append(steps, engine.EachHost("prepare", a.Prepare), engine.Once("user", a.AddUser))
 	if a.InPlace() {
 		return append(steps,
-			engine.Together("take over", a.TakeOver),
-			engine.Together("ready", a.Members.AwaitReady),
-			engine.Together("verify", a.Verify),
+			engine.Once("take over", a.TakeOver),
+			engine.Once("ready", a.Members.AwaitReady),
+			engine.Once("verify", a.Verify),
 			engine.EachHost("backups", install.Backup),
 		)
 	}
 	return append(steps,
-		engine.Together("resume", a.Resume),
-		engine.Together("rehearse", a.Rehearse),
-		engine.Together("build", a.Preload),
-		engine.Together("move", a.Guarded(
+		engine.Once("resume", a.Resume),
+		engine.Once("rehearse", a.Rehearse),
+		engine.Once("build", a.Preload),
+		engine.Once("move", a.Guarded(
 			engine.EachHost("note", a.Note),
-			engine.Together("seal", a.Seal),
-			engine.Together("distribute", a.Distribute),
+			engine.Once("seal", a.Seal),
+			engine.Once("distribute", a.Distribute),
 			engine.EachHost("snapshot", a.Upload),
-			engine.Together("build", a.Build),
+			engine.Once("build", a.Build),
 			engine.EachHost("note", a.Note),
-			engine.Together("stop", a.Stop),
+			engine.Once("stop", a.Stop),
 			engine.EachHost("put aside", a.PutAside),
 			engine.EachHost("data directory", install.DataDirectory),
 			engine.EachHost("unit", install.Unit),
-			engine.Together("start", a.StartStopped),
-			engine.Together("ready", a.Members.AwaitReady),
-			engine.Together("compare", a.Compare),
+			engine.Once("start", a.StartStopped),
+			engine.Once("ready", a.Members.AwaitReady),
+			engine.Once("compare", a.Compare),
 		)),
 		engine.EachHost("finish", a.Finish),
-		engine.Together("unseal", a.Unseal),
-		engine.Together("verify", a.Verify),
+		engine.Once("unseal", a.Unseal),
+		engine.Once("verify", a.Verify),
 		engine.EachHost("backups", install.Backup),
 		engine.EachHost("tidy", a.Tidy),
 	)
@@ -132,17 +132,17 @@ func Adopt(ctx context.Context, cluster *inventory.Cluster, o Options, how Adopt
 	a.State = s
 	defer tidy(ctx, s, a.TidyTools)
 	var kubernetes kube.Service
-	err = a.Do(ctx, append(lookSteps(a), engine.Together("plan", noting(s, &kubernetes, a.PlanKubeadm(how.Undo))))...)
+	err = a.Do(ctx, append(lookSteps(a), engine.Once("plan", noting(s, &kubernetes, a.PlanKubeadm(how.Undo))))...)
 	switch {
 	case err != nil:
 	case how.Undo:
-		err = a.Do(ctx, engine.Together("preflight", a.CheckReturn), engine.Together("confirm", a.ConfirmReturn(how.Confirm)), engine.Together("undo", a.Undo))
+		err = a.Do(ctx, engine.Once("preflight", a.CheckReturn), engine.Once("confirm", a.ConfirmReturn(how.Confirm)), engine.Once("undo", a.Undo))
 	default:
-		err = a.Do(ctx, engine.Together("preflight", a.Preflight), engine.Together("preflight", a.CheckConsent), engine.Together("confirm", a.Confirm(how.Confirm)))
+		err = a.Do(ctx, engine.Once("preflight", a.Preflight), engine.Once("preflight", a.CheckConsent), engine.Once("confirm", a.Confirm(how.Confirm)))
 		if err == nil && a.IsOver() {
-			err = a.Do(ctx, engine.Together("ready", a.Members.AwaitReady), engine.Together("verify", a.Verify))
+			err = a.Do(ctx, engine.Once("ready", a.Members.AwaitReady), engine.Once("verify", a.Verify))
 		} else if err == nil {
-			err = a.Do(ctx, append(adoptSteps(a), engine.Together("look for its key", a.ReportKeys))...)
+			err = a.Do(ctx, append(adoptSteps(a), engine.Once("look for its key", a.ReportKeys))...)
 		}
 		if err == nil {
 			err = a.Do(ctx, append([]engine.Step{engine.EachHost("old data", oldetcd.Retire)}, backupSteps(s)...)...)
@@ -152,7 +152,7 @@ func Adopt(ctx context.Context, cluster *inventory.Cluster, o Options, how Adopt
 		err = a.Do(ctx, controlPlaneSteps(s, s.ControlPlane().LoadCA)...)
 	}
 	if err == nil {
-		err = a.Do(ctx, engine.Together("kubeadm", a.UpdateKubeadm))
+		err = a.Do(ctx, engine.Once("kubeadm", a.UpdateKubeadm))
 	}
 	if err != nil {
 		if errors.Is(err, ErrDeclined) {

@@ -93,7 +93,7 @@ type (
 	// FormerMember is a member that a restore or a recovery leaves behind.
 	FormerMember = workstation.Member
 	// RecoveryChoice is what is there to rebuild a cluster from.
-	RecoveryChoice = recovery.Find
+	RecoveryChoice = recovery.Choice
 	// RecoveryCopy is the data that a host has.
 	RecoveryCopy = recovery.Copy
 )

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"muster/pki"
 	"muster/provision/base/clock"
 	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/collector"
@@ -26,29 +25,29 @@ import (
 )
 
 // applySteps returns what Apply does, in order: it reads the hosts, decides, and changes them. Hosts pass through
-// neighbouring EachHost steps independently of each other; a Together step waits for all.
+// neighbouring EachHost steps independently of each other; a Once step waits for all.
 //
 // The lock comes before the facts so that they cannot change any more, and
 // the checks come before everything that outlives the run. While the operator
 // reviews the plan nothing is locked: afterwards the hosts are read again.
 func applySteps(o Options, s *converge.State) (read, decide, change []engine.Step) {
-	lock := engine.Together("lock", func(ctx context.Context) error {
+	lock := engine.Once("lock", func(ctx context.Context) error {
 		s.ConnectMembers(ctx)
 		return s.Lock(ctx)
 	})
-	locked := append([]engine.Step{lock}, readSteps(s, "facts", converge.GatherFacts)...)
-	read, decide = []engine.Step{connectStep(s)}, []engine.Step{engine.Together("clear unformed", clearUnformed(o, s))}
+	locked := append([]engine.Step{lock}, readSteps(s, "facts", converge.ReadFactsAndTimeDisk)...)
+	read, decide = []engine.Step{connectStep(s)}, []engine.Step{engine.Once("clear unformed", clearUnformed(o, s))}
 	if o.Confirm == nil {
 		read = append(read, locked...)
 	} else {
-		read = append(read, readSteps(s, "look", converge.Look)...)
-		decide = slices.Concat(decide, planSteps(o, s), []engine.Step{engine.Together("confirm", s.Approve(o.Confirm))}, locked)
+		read = append(read, readSteps(s, "look", converge.ReadFacts)...)
+		decide = slices.Concat(decide, planSteps(o, s), []engine.Step{engine.Once("confirm", s.Approve(o.Confirm))}, locked)
 	}
 	decide = append(decide, planSteps(o, s)...)
 	decide = append(decide,
-		engine.Together("compare/plan", s.CheckApproved(o.Approved)),
-		engine.Together("permit", s.PermitPlan),
-		engine.Together("show", s.Show(o.Show)),
+		engine.Once("compare/plan", s.CheckApproved(o.Approved)),
+		engine.Once("permit", s.PermitPlan),
+		engine.Once("show", s.Show(o.Show)),
 	)
 	return read, decide, changeSteps(s)
 }
@@ -57,8 +56,8 @@ func applySteps(o Options, s *converge.State) (read, decide, change []engine.Ste
 func changeSteps(s *converge.State) []engine.Step {
 	_, deliver := apiServerSteps(s)
 	steps := []engine.Step{
-		engine.Together("remember", forgetEnded(s)),
-		engine.Together("certificates", func(ctx context.Context) error {
+		engine.Once("remember", forgetEnded(s)),
+		engine.Once("certificates", func(ctx context.Context) error {
 			if err := s.Share(ctx); err != nil {
 				return err
 			}
@@ -66,79 +65,39 @@ func changeSteps(s *converge.State) []engine.Step {
 		}),
 	}
 	if kubekeys.Wanted(s.Cluster) {
-		steps = append(steps, engine.Together(kube.KeysStep, func(ctx context.Context) error { return s.ControlPlane().SaveKeys(ctx, s.Plan.Changes) }))
+		steps = append(steps, engine.Once(kube.KeysStep, func(ctx context.Context) error { return s.ControlPlane().SaveKeys(ctx, s.Plan.Changes) }))
 	}
 	steps = append(steps, installSteps(s)...)
 	steps = append(steps,
 		engine.EachHost("unit", converge.ExceptRolling(install.Unit)),
-		engine.Together("start", func(ctx context.Context) error {
+		engine.Once("start", func(ctx context.Context) error {
 			// A change of the server, or a recovery, that was killed before its switch may have left writes blocked.
 			s.Members.Ready.Blocked = collector.TargetOf(s.Run).Phase().Phase == phase.Preparing
 			return s.StartMembers(ctx)
 		}),
-		engine.Together("isolate", s.Isolate),
-		engine.Together("prune members", s.Prune),
+		engine.Once("isolate", s.Isolate),
+		engine.Once("prune members", s.Prune),
 		engine.EachHost("make room", converge.MakeRoom),
 	)
 	if len(kube.Machines(s.Run)) > 0 {
-		steps = append(steps, engine.Together("deliver", func(ctx context.Context) error { return deliverBeforeRestarts(ctx, s) }))
+		steps = append(steps, engine.Once("deliver", func(ctx context.Context) error { return deliverBeforeRestarts(ctx, s) }))
 	}
 	steps = append(steps,
-		engine.Together("roll", s.Roll),
-		engine.Together("ready", func(ctx context.Context) error {
+		engine.Once("roll", s.Roll),
+		engine.Once("ready", func(ctx context.Context) error {
 			if err := s.Members.AwaitReady(ctx); err != nil || !s.Members.Ready.Blocked {
 				return err
 			}
 			return liftSeal(ctx, s)
 		}),
 		engine.EachHost("backups", install.Backup),
-		engine.Together("members", s.ChangeMembers),
-		engine.Together("verify", s.Verify),
-		engine.Together("move data", s.MoveData),
+		engine.Once("members", s.ChangeMembers),
+		engine.Once("verify", s.Verify),
+		engine.Once("move data", s.MoveData),
 		engine.EachHost("tidy images", install.TidyImages),
 	)
 	restart := controlPlaneSteps(s, s.UpdateControlPlane)
-	return slices.Concat(steps, deliver, restart, []engine.Step{engine.Together("kubeadm", s.ExcludeOldInstaller)}, backupSteps(s))
-}
-
-// installSteps give the hosts all that a member needs but its unit, for apply, restore and adopt. The
-// steps in between need the programs, and come before a host gets the certificates and its record.
-func installSteps(s *converge.State, between ...engine.Step) []engine.Step {
-	return slices.Concat([]engine.Step{
-		engine.Together("distribute", s.Programs.DistributePlanned(s.Run)),
-		engine.EachHost("account", install.CreateSharedAccount(s.Run)),
-		engine.EachHost("directories", install.Directories),
-		engine.EachHost("programs", converge.ExceptRolling(s.Programs.Install)),
-	}, between, []engine.Step{engine.EachHost("files", s.InstallBeforeRoll)})
-}
-
-// connectStep connects to the hosts, and leaves out a minority that cannot be reached.
-func connectStep(s *converge.State) engine.Step {
-	if len(s.Replaces) > 0 {
-		return engine.Together("connect", s.ConnectPresent)
-	}
-	return engine.EachHostOr("connect", engine.Connect, s.WithoutFailed)
-}
-
-// readSteps read the hosts and the machines with a kube-apiserver, and leave out a minority that cannot be read.
-func readSteps(s *converge.State, name string, look func(context.Context, *engine.Host) error) []engine.Step {
-	steps := []engine.Step{engine.EachHostOr(name, look, s.WithoutFailed)}
-	if len(s.Cluster.Callers()) > 0 {
-		steps = append(steps, engine.Together("look at kube-apiservers", s.LookAtAPIServers))
-	}
-	return steps
-}
-
-// apiServerSteps are those that look at the machines with a kube-apiserver, and
-// those that bring them what they need of a cluster that has been verified.
-func apiServerSteps(s *converge.State) (look, deliver []engine.Step) {
-	if len(s.Cluster.Callers()) == 0 {
-		return nil, nil
-	}
-	return []engine.Step{engine.Together("look at kube-apiservers", apiserver.LookAll(s.Run))}, []engine.Step{
-		engine.Together("deliver", apiserver.Deliver(s.Run, s.PKI)),
-		engine.Together("reach", apiserver.Verify(s.Run, func() pki.Bundle { return s.Bundle })),
-	}
+	return slices.Concat(steps, deliver, restart, []engine.Step{engine.Once("kubeadm", s.ExcludeOldInstaller)}, backupSteps(s))
 }
 
 // deliverBeforeRestarts gives the kube-apiservers their files before they have to connect again. While
@@ -174,14 +133,6 @@ func deliverToNode(ctx context.Context, h *engine.Host, changesCA bool) error {
 	err := install.Files(ctx, h)
 	h.Planned = append(h.Planned, later...)
 	return err
-}
-
-// controlPlaneSteps has no step if the inventory knows no control plane.
-func controlPlaneSteps(s *converge.State, do func(context.Context) error) []engine.Step {
-	if len(kube.Machines(s.Run)) == 0 {
-		return nil
-	}
-	return []engine.Step{engine.Together(kube.Step, do)}
 }
 
 // Report is the outcome of an Apply that succeeded.
@@ -269,7 +220,7 @@ func carryOut(ctx context.Context, o Options, s *converge.State) error {
 	resumes := err == nil && changeIsInterrupted(s)
 	switch {
 	case resumes && o.Confirm != nil:
-		err = s.Do(ctx, engine.Together("lock", s.Lock))
+		err = s.Do(ctx, engine.Once("lock", s.Lock))
 	case err == nil && !resumes:
 		err = s.Do(ctx, decide...)
 	}
@@ -314,11 +265,11 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 		return nil, s.Changes(), err
 	}
 	if s.RememberVerified(ctx) {
-		if err := s.Do(ctx, engine.Together("history/verified", failOnLostWrites(s))); err != nil {
+		if err := s.Do(ctx, engine.Once("history/verified", failOnLostWrites(s))); err != nil {
 			return nil, s.Changes(), withJournals(ctx, s.Run, err)
 		}
 	}
-	s.RememberKubernetes(s.Seen)
+	s.RememberKubernetes(s.Readings)
 	warnOfRivals(s)
 	warnOfClearSnapshots(s)
 	if err := endRestore(ctx, s); err != nil {
@@ -365,8 +316,8 @@ func (r *Report) Problems() []Finding { return slices.Concat(r.KubernetesDown, r
 
 // askStatus keeps the word "verified", which is about the members, from standing for the whole cluster.
 func (r *Report) askStatus(ctx context.Context, s *converge.State) {
-	seen := s.ReadCluster(ctx, converge.ReadOptions{APIServers: true, Undecided: true})
-	writes := diagnosis.Judge(s.Cluster.Name, seen.Observation, seen.Findings).Kubernetes
+	seen := s.ReadCluster(ctx, converge.ReadOptions{APIServers: true, SkipDataSources: true})
+	writes := diagnosis.VerdictOf(s.Cluster.Name, seen.Observation, seen.Findings).Kubernetes
 	r.KubernetesUnknown = writes == diagnosis.WritesUnknown
 	problems := findingsOf(slices.DeleteFunc(seen.Findings, func(f diagnosis.Finding) bool { return f.Warning }))
 	if writes == diagnosis.WritesFail {
@@ -401,18 +352,3 @@ func warnOfRivals(s *converge.State) {
 }
 
 func isPromotion(c plan.Change) bool { return c.Kind == plan.Member && c.Action == plan.Promote }
-
-// finish runs the hooks after an operation and closes its connections. The operation is over:
-// a connection that does not close cleanly is only logged.
-func finish(s *converge.State, o Options) {
-	s.AfterHooks()
-	if err := s.Close(); err != nil {
-		s.Log.Debug("close the connections", "error", err)
-	}
-	if o.Fleet != nil {
-		return
-	}
-	if err := s.Dialer.Close(); err != nil {
-		s.Log.Debug("close the bastions", "error", err)
-	}
-}

@@ -25,8 +25,8 @@ func renewalSteps(r *rotation.Rotation) []engine.Step {
 		}
 		return engine.Connect(ctx, h)
 	}, r.WithoutFailed)
-	steps := append([]engine.Step{connect, engine.Together("lock", r.Lock)}, readSteps(r.State, "facts", converge.Look)...)
-	return append(steps, engine.Together("preflight", func(ctx context.Context) error {
+	steps := append([]engine.Step{connect, engine.Once("lock", r.Lock)}, readSteps(r.State, "facts", converge.ReadFacts)...)
+	return append(steps, engine.Once("preflight", func(ctx context.Context) error {
 		if err := leaveOutLost(ctx, r.State); err != nil {
 			return err
 		}
@@ -43,10 +43,10 @@ func openSteps(r *rotation.Rotation) []engine.Step {
 	look, _ := apiServerSteps(r.State)
 	steps := append([]engine.Step{
 		engine.EachHost("connect", engine.Connect),
-		engine.Together("lock", r.Lock),
-		engine.EachHost("facts", converge.Look),
+		engine.Once("lock", r.Lock),
+		engine.EachHost("facts", converge.ReadFacts),
 	}, look...)
-	return append(steps, engine.Together("preflight", func(ctx context.Context) error {
+	return append(steps, engine.Once("preflight", func(ctx context.Context) error {
 		if err := leaveOutLost(ctx, r.State); err != nil {
 			return err
 		}
@@ -207,11 +207,11 @@ func RotateSharedCA(ctx context.Context, clusters []*inventory.Cluster, options 
 func rotate(ctx context.Context, cluster *inventory.Cluster, o Options, until pki.Phase, follows bool) (*CertificateReport, error) {
 	return certificates(ctx, "certs rotate-ca", cluster, o, func(r *rotation.Rotation, kubernetes *kube.Service) error {
 		r.Follows, r.Prepared = follows, o.Prepared
-		start := engine.Together("new CA", noting(r.State, kubernetes, r.StartRotation))
-		if err := r.Do(ctx, append(openSteps(r), engine.Together("new CA", r.CheckShared(until)), start)...); err != nil {
+		start := engine.Once("new CA", noting(r.State, kubernetes, r.StartRotation))
+		if err := r.Do(ctx, append(openSteps(r), engine.Once("new CA", r.CheckShared(until)), start)...); err != nil {
 			return err
 		}
-		healthy := []engine.Step{engine.Together("ready", r.Members.AwaitReady), engine.Together("verify", r.Verify)}
+		healthy := []engine.Step{engine.Once("ready", r.Members.AwaitReady), engine.Once("verify", r.Verify)}
 		if !r.HasExpired() {
 			if err := r.Do(ctx, healthy...); err != nil {
 				return err
@@ -221,12 +221,12 @@ func rotate(ctx context.Context, cluster *inventory.Cluster, o Options, until pk
 			phase pki.Phase
 			steps []engine.Step
 		}{
-			{pki.Trusting, []engine.Step{engine.Together("trust the new CA", r.TrustNewCA)}},
-			{pki.Issuing, []engine.Step{engine.Together("switch to the new CA", r.SwitchCA), engine.Together("take up", r.RollCertificates)}},
+			{pki.Trusting, []engine.Step{engine.Once("trust the new CA", r.TrustNewCA)}},
+			{pki.Issuing, []engine.Step{engine.Once("switch to the new CA", r.SwitchCA), engine.Once("take up", r.RollCertificates)}},
 			{pki.Dropping, []engine.Step{
-				engine.Together("prove the new CA", r.ProveNewLeaves),
-				engine.Together("drop the old CA", r.DropOldCA),
-				engine.Together("look for its key", r.FindOldKeys),
+				engine.Once("prove the new CA", r.ProveNewLeaves),
+				engine.Once("drop the old CA", r.DropOldCA),
+				engine.Once("look for its key", r.FindOldKeys),
 			}},
 		} {
 			proved := r.CA.Phase == pki.Issuing && phase.phase == pki.Trusting || r.CA.Phase == pki.Dropping && phase.phase != pki.Dropping
@@ -243,7 +243,7 @@ func rotate(ctx context.Context, cluster *inventory.Cluster, o Options, until pk
 				return nil
 			}
 		}
-		return r.Do(ctx, engine.Together("archive the old CA", r.EndRotation))
+		return r.Do(ctx, engine.Once("archive the old CA", r.EndRotation))
 	})
 }
 

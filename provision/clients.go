@@ -2,9 +2,12 @@ package provision
 
 import (
 	"context"
+	"net"
+	"strings"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"muster/provision/internal/etcd/connpool"
 	"muster/provision/inventory"
 )
 
@@ -21,7 +24,7 @@ func WithClients(ctx context.Context, cluster *inventory.Cluster, o Options, do 
 	if err := someReached(r.Run, unreachable); err != nil {
 		return withJournals(ctx, r.Run, err)
 	}
-	c, err := r.Members.Converse()
+	c, err := r.Members.NewClients()
 	if err != nil {
 		return err
 	}
@@ -36,4 +39,32 @@ func WithClients(ctx context.Context, cluster *inventory.Cluster, o Options, do 
 		}
 	}
 	return do(clients)
+}
+
+// MemberDialers open connections to client ports, by their HOST:PORT.
+type MemberDialers map[string]func(context.Context) (net.Conn, error)
+
+// DialMembers connects to the hosts, and returns a way through SSH to the member of each host that
+// can be reached. It takes no lock. The connections last until end is called.
+func DialMembers(ctx context.Context, cluster *inventory.Cluster, o Options) (members MemberDialers, end func(), err error) {
+	o = o.withDefaults()
+	o.Reporter = nobody{}
+	r, err := beginWithoutKeys("ctl", cluster, o)
+	if err != nil {
+		return nil, nil, err
+	}
+	unreachable := reach(ctx, r.Run)
+	if err := someReached(r.Run, unreachable); err != nil {
+		finish(r, o)
+		return nil, nil, err
+	}
+	members = MemberDialers{}
+	for i, h := range r.Hosts {
+		if address := strings.TrimPrefix(h.ClientURL(), "https://"); unreachable[i] == nil {
+			members[address] = func(ctx context.Context) (net.Conn, error) {
+				return connpool.Through(h.Remote).DialContext(ctx, "tcp", address)
+			}
+		}
+	}
+	return members, func() { finish(r, o) }, nil
 }

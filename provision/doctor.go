@@ -52,11 +52,11 @@ func Doctor(ctx context.Context, cluster *inventory.Cluster, o Options) (*Checku
 	var wg sync.WaitGroup
 	for i, h := range r.Hosts {
 		if h.Remote != nil {
-			wg.Go(func() { unreachable[i] = converge.Look(ctx, h) })
+			wg.Go(func() { unreachable[i] = converge.ReadFacts(ctx, h) })
 		}
 	}
 	wg.Wait()
-	found := r.ReadCluster(ctx, converge.ReadOptions{Unreachable: unreachable, Looked: true, Compare: true, APIServers: true, Fitness: true, EtcdPrefix: o.EtcdPrefix})
+	found := r.ReadCluster(ctx, converge.ReadOptions{Unreachable: unreachable, HasFacts: true, Compare: true, APIServers: true, Fitness: true, EtcdPrefix: o.EtcdPrefix})
 	status := doctor.Status{Result: *found}
 	for _, m := range statusOf(r, found).Members {
 		status.Versions = append(status.Versions, doctor.Version{Etcd: m.Version, Release: m.ServerRelease})

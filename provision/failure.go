@@ -54,7 +54,7 @@ func incomplete(ctx context.Context, s *converge.State) error {
 	if diagnosis.Verb(s.Operation) != diagnosis.Plan {
 		s.Report(engine.Note, step, "", "the cluster serves: verified "+strings.Join(engine.Names(s.Hosts), ", "))
 	}
-	return withJournals(ctx, s.Run, s.Do(ctx, engine.Together(step, func(context.Context) error {
+	return withJournals(ctx, s.Run, s.Do(ctx, engine.Once(step, func(context.Context) error {
 		return engine.Errors{{Step: step, Err: engine.Local(err)}}
 	})))
 }
@@ -65,7 +65,7 @@ func stillWorks(ctx context.Context, s *converge.State, kubernetes kube.Service)
 	if err == nil {
 		return nil
 	}
-	return withJournals(ctx, s.Run, s.Do(ctx, engine.Together(kube.Step, func(context.Context) error { return err })))
+	return withJournals(ctx, s.Run, s.Do(ctx, engine.Once(kube.Step, func(context.Context) error { return err })))
 }
 
 // noting returns a step function that first notes whether Kubernetes works.

@@ -67,8 +67,8 @@ func findCauses(ctx context.Context, s *converge.State) *collector.Result {
 		bootstrap, _ := planning.BootstrapOf(h.Facts.Files[h.Unit().Path].Text)
 		return bootstrap.State == "existing" || h.Facts.Record.ClusterID != "" || h.Facts.MemberFile != "" && !wasInstalled(h) || h.Facts.Restoring.Snapshot != ""
 	})
-	if begun || bare(s) { // otherwise the first apply was interrupted
-		found = s.ReadCluster(ctx, converge.ReadOptions{Looked: true, Compare: len(s.Replaces) > 0})
+	if begun || neverInstalled(s) { // otherwise the first apply was interrupted
+		found = s.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, Compare: len(s.Replaces) > 0})
 	}
 	if err := found.Evidence.Ledger.Err(); err != nil && begun {
 		s.Report(engine.Warning, "survey", "", err.Error()+", so it is unknown whether the members were rolled back")
@@ -80,7 +80,7 @@ func findCauses(ctx context.Context, s *converge.State) *collector.Result {
 // withFindingFix gives a refusal the fix that status names.
 func withFindingFix(s *converge.State, err error) error {
 	f, found := s.Findings.Before(diagnosis.Verb(s.Operation), len(s.Replaces) > 0)
-	if err == nil || !found || bare(s) || errors.Is(err, pki.ErrOutdated) {
+	if err == nil || !found || neverInstalled(s) || errors.Is(err, pki.ErrOutdated) {
 		return err
 	}
 	var refused *preflight.Error

@@ -59,7 +59,7 @@ func CheckTakeDown(ctx context.Context, cluster *inventory.Cluster, o Options, d
 		return err
 	}
 	defer finish(s, o)
-	seen := s.ReadCluster(ctx, converge.ReadOptions{Unreachable: reach(ctx, s.Run), Undecided: true, APIServers: down.Reboots})
+	seen := s.ReadCluster(ctx, converge.ReadOptions{Unreachable: reach(ctx, s.Run), SkipDataSources: true, APIServers: down.Reboots})
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}

@@ -40,7 +40,7 @@ func Heal(ctx context.Context, cluster *inventory.Cluster, o Options) (*Healing,
 		return nil, ErrHealOff
 	}
 	o = o.withDefaults()
-	watch, healing := &lookout{cluster: cluster, o: o, begun: time.Now()}, &Healing{Replaced: []string{}}
+	watch, healing := &dailyJob{cluster: cluster, o: o, begun: time.Now()}, &Healing{Replaced: []string{}}
 	for range cluster.Hosts {
 		damaged, err := findDamaged(ctx, cluster, o)
 		if err != nil {

@@ -10,9 +10,7 @@ import (
 	"time"
 
 	"muster/pki"
-	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/engine"
-	"muster/provision/internal/host/desired"
 	"muster/provision/inventory"
 	"muster/provision/plan"
 	"muster/provision/remote"
@@ -130,36 +128,4 @@ func Certificates(cluster *inventory.Cluster, o Options) *pki.Store {
 		return o.Fleet.store(cluster.PKI.Dir, keys)
 	}
 	return pki.Open(cluster.PKI.Dir, keys)
-}
-
-// begin prepares an operation that uses the keys in the certificate directory. It does not connect
-// to a host yet.
-func begin(operation string, cluster *inventory.Cluster, o Options) (*converge.State, error) {
-	store := Certificates(cluster, o)
-	if err := store.Unlock(desired.Certificates(cluster)); err != nil {
-		return nil, err
-	}
-	return beginWith(store, operation, cluster, o)
-}
-
-// beginWithoutKeys prepares an operation that needs only SSH.
-func beginWithoutKeys(operation string, cluster *inventory.Cluster, o Options) (*converge.State, error) {
-	return beginWith(Certificates(cluster, o), operation, cluster, o)
-}
-
-func beginWith(store *pki.Store, operation string, cluster *inventory.Cluster, o Options) (*converge.State, error) {
-	r := &engine.Run{Operation: operation, Cluster: cluster, Reporter: o.Reporter, Log: o.Log, Concurrency: o.Concurrency}
-	if o.Fleet != nil {
-		r.Dialer = o.Fleet.dialer
-		return o.accepting(converge.New(r, store, o.Fleet.programs, o.readyTimeout(cluster)))
-	}
-	if cluster.Practice { // each backup verify has a new host, whose entry would stay
-		o.SSH.CacheDir = ""
-	}
-	dialer, err := remote.NewDialer(o.SSH)
-	if err != nil {
-		return nil, err
-	}
-	r.Dialer = dialer
-	return o.accepting(converge.New(r, store, newPrograms(o), o.readyTimeout(cluster)))
 }

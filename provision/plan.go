@@ -3,14 +3,26 @@ package provision
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
 
+	"muster/kvserver/report"
+	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
+	"muster/provision/internal/etcd/etcdbinary"
+	"muster/provision/internal/host/actual"
+	"muster/provision/internal/host/desired"
+	"muster/provision/internal/host/planning"
+	"muster/provision/internal/step/install"
 	"muster/provision/internal/step/preflight"
 	"muster/provision/inventory"
 	"muster/provision/plan"
+	"muster/provision/remote"
 )
 
 // planSteps determine what is to be done on hosts whose state is known. They change nothing.
@@ -18,7 +30,7 @@ func planSteps(o Options, s *converge.State) []engine.Step {
 	var seen *collector.Result
 	var installed map[string]string
 	return []engine.Step{
-		engine.Together("survey", func(ctx context.Context) error {
+		engine.Once("survey", func(ctx context.Context) error {
 			s.Members.Former = nil
 			if seen = findCauses(ctx, s); !o.NewCluster && len(s.Replaces) == 0 && seen.Original != nil && seen.Original.Moves {
 				return surveyMove(ctx, s, seen)
@@ -28,7 +40,7 @@ func planSteps(o Options, s *converge.State) []engine.Step {
 			}
 			return withFindingFix(s, s.SurveyFit(ctx))
 		}),
-		engine.Together("preflight", func(ctx context.Context) (err error) {
+		engine.Once("preflight", func(ctx context.Context) (err error) {
 			if err := s.Preflight(ctx); err != nil {
 				return withFindingFix(s, err)
 			}
@@ -37,8 +49,8 @@ func planSteps(o Options, s *converge.State) []engine.Step {
 			}
 			return checkBackupOwner(ctx, s, seen)
 		}),
-		engine.Together("history", func(context.Context) error { return refuseExisted(o, s, seen) }),
-		engine.Together("plan", func(ctx context.Context) error {
+		engine.Once("history", func(context.Context) error { return refuseExisted(o, s, seen) }),
+		engine.Once("plan", func(ctx context.Context) error {
 			err := s.MakePlan(ctx)
 			if errors.As(err, new(*preflight.Error)) { // only the unfit hosts need changes
 				return engine.Errors{{Step: "preflight", Err: withFindingFix(s, err)}}
@@ -63,7 +75,7 @@ func Plan(ctx context.Context, cluster *inventory.Cluster, o Options) (*plan.Pla
 		return nil, err
 	}
 	defer finish(s, o)
-	steps := append([]engine.Step{connectStep(s)}, readSteps(s, "look", converge.Look)...)
+	steps := append([]engine.Step{connectStep(s)}, readSteps(s, "look", converge.ReadFacts)...)
 	if err := s.Do(ctx, steps...); err != nil {
 		return nil, withJournals(ctx, s.Run, err)
 	}
@@ -74,7 +86,7 @@ func Plan(ctx context.Context, cluster *inventory.Cluster, o Options) (*plan.Pla
 		return nil, withJournals(ctx, s.Run, err)
 	}
 	if s.ServerChange != nil { // an old checkout must not pass for an ordinary change
-		if err := s.Do(ctx, engine.Together("permit", s.PermitServerChange)); err != nil {
+		if err := s.Do(ctx, engine.Once("permit", s.PermitServerChange)); err != nil {
 			return nil, withJournals(ctx, s.Run, err)
 		}
 	}
@@ -82,4 +94,207 @@ func Plan(ctx context.Context, cluster *inventory.Cluster, o Options) (*plan.Pla
 		s.Report(engine.Warning, "plan", "", f.Where+": "+f.What+"; "+f.Remedy)
 	}
 	return s.Plan, incomplete(ctx, s)
+}
+
+// overview describes the plan of an operation whose hosts have been compared. installed has the release of
+// the musterd that each host will lose.
+func overview(ctx context.Context, s *converge.State, installed map[string]string) (o plan.Overview) {
+	var servers, leader []string
+	names := map[*remote.Payload]string{}
+	for _, h := range s.Hosts {
+		view := s.Roster.Views[h.Name]
+		switch restarts := planning.Restarts(h.Planned); {
+		case !wasInstalled(h):
+			o.NewHosts = append(o.NewHosts, h.Name)
+		case restarts && view.Leader != 0 && view.Leader == view.MemberID:
+			leader = []string{h.Name + " (leader)"}
+		case restarts:
+			o.Restarts = append(o.Restarts, h.Name)
+		}
+		path := install.ProgramPath(h, install.ServerProgram)
+		if !slices.ContainsFunc(h.Planned, func(c plan.Change) bool { return c.Task == plan.UploadProgram && c.Name == path }) {
+			continue
+		}
+		program, err := s.Programs.Find(ctx, install.ServerProgram, h.Server.Binary, h.Facts.Architecture())
+		if err != nil { // the upload reports it
+			continue
+		}
+		if names[program] == "" {
+			names[program] = serverName(program.Content())
+		}
+		server, from := names[program], installed[h.Name]
+		if strings.HasPrefix(server, "etcd ") {
+			from = view.Version
+		}
+		if from != "" {
+			server = strings.Replace(server, " ", " "+from+" -> ", 1)
+		}
+		servers = append(servers, server)
+	}
+	slices.Sort(servers)
+	o.Server, o.Restarts = strings.Join(slices.Compact(servers), ", "), append(o.Restarts, leader...)
+	if change := s.ServerChange; change != nil {
+		o.Server, o.Restarts = change.From+" -> "+change.To, []string{"all members at once"}
+	}
+	o.Harmful = s.Harmful()
+	return o
+}
+
+func serverName(program []byte) string {
+	if release := report.ReleaseOfProgram(program); release != "" {
+		return "musterd " + release
+	}
+	if version := etcdbinary.VersionOf(program); version != nil {
+		return "etcd " + version.String()
+	}
+	return "server.binary"
+}
+
+// surveyMove surveys a cluster whose inventory has only new hosts. They join it, and then its members leave.
+func surveyMove(ctx context.Context, s *converge.State, seen *collector.Result) error {
+	s.Members.Former, s.Findings = seen.Original.Endpoints, nil // the findings are about the missing members
+	if err := s.Survey(ctx); err != nil {
+		return err
+	}
+	if len(s.Roster.Members) == 0 || hexID(s.Roster.ClusterID) != seen.Original.ClusterID {
+		return engine.Local(hint.Add(fmt.Errorf("the members at %s do not answer %s", strings.Join(s.Members.Former, ", "), s.Hosts[0].Name),
+			"open their client port and their peer port for the new hosts, and run the same command again"))
+	}
+	for _, l := range s.Roster.Members {
+		if err := checkMoving(s, seen, l); err != nil {
+			return engine.Local(err)
+		}
+	}
+	s.Report(engine.Note, "survey", "", fmt.Sprintf("cluster %s runs at %s, and moves to the hosts of the inventory", s.Cluster.Name, strings.Join(s.Members.Former, ", ")))
+	return nil
+}
+
+func checkMoving(s *converge.State, seen *collector.Result, l planning.Listed) error {
+	switch {
+	case slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return slices.Contains(l.PeerURLs, h.Want.Member.PeerURL) }):
+		return nil // an earlier run has added it
+	case slices.Contains(engine.Names(s.Hosts), l.Name):
+		return hint.Add(errors.New("the new host "+l.Name+" has the name of a running member on another machine"),
+			"give each new host a name of its own, as in {name: NAME, address: ADDRESS}")
+	case len(l.ClientURLs) > 0 && !seen.Ledger.Has(l.ClientURLs[0]):
+		return hint.Add(errors.New("the cluster has the member "+l.Name+", which this workstation does not know, so the inventory may be outdated"),
+			"get the current inventory (git pull), run muster apply with it, and then enter the new hosts")
+	}
+	return nil
+}
+
+// ErrExisted is wrapped when Apply would create an empty cluster in the place of one that existed.
+var ErrExisted = errors.New("apply would create an empty cluster")
+
+// neverInstalled reports whether no host has, or is known to have had, a member.
+func neverInstalled(s *converge.State) bool {
+	return len(s.Replaces)+len(s.Members.Former) == 0 && !slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool {
+		return h.Facts.Data == actual.DataFilled || h.Facts.Unit.Running() || h.Facts.Record.ClusterID != ""
+	})
+}
+
+// refuseExisted refuses to create a cluster of which the workstation or the backup place shows
+// that it existed: its clients would take the empty one for it.
+func refuseExisted(o Options, s *converge.State, seen *collector.Result) error {
+	if o.NewCluster || !neverInstalled(s) {
+		return nil
+	}
+	f, existed := seen.Findings.Having(diagnosis.Existed).First()
+	if !existed {
+		if len(seen.Spans()) > 0 {
+			s.Report(engine.Warning, "history", "", fmt.Sprintf("the new cluster is empty; the continuous backup in %s has data from before the reset, which muster restore brings back", s.Cluster.Backup.To))
+		}
+		if err := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Create}, seen.Observation); err != nil {
+			return engine.Local(err)
+		}
+		return nil
+	}
+	known := seen.Ledger
+	sign := fmt.Sprintf("this workstation saw cluster %s (%s) at revision %d on %s", s.Cluster.Name, known.ClusterID, known.Reached, known.Seen.Local().Format(time.DateTime))
+	if spans := seen.Spans(); len(spans) > 0 {
+		sign = fmt.Sprintf("%s has a continuous backup that was last written on %s", s.Cluster.Backup.To, spans[len(spans)-1].To.Local().Format(time.DateTime))
+	}
+	if seen.Original != nil {
+		sign += ", and the cluster still runs at " + strings.Join(seen.Original.Endpoints, ", ")
+	}
+	return engine.Local(hint.Add(fmt.Errorf("%w: no host has data, but %s", ErrExisted, sign), f.Remedy+"; muster apply --new-cluster starts without the data"))
+}
+
+// forgetEnded ends the ledger's entry before a new cluster is created, which may get the same ID.
+func forgetEnded(s *converge.State) func(context.Context) error {
+	return func(context.Context) error {
+		if neverInstalled(s) {
+			s.ForgetCluster()
+		}
+		return nil
+	}
+}
+
+// unformed returns the hosts with the data of a first apply whose members have never had a leader, if the inventory
+// has other members since. Only a leader can change the members, so that cluster could never form.
+func unformed(ctx context.Context, s *converge.State) []*engine.Host {
+	begun := s.Only(func(h *engine.Host) bool { return h.Facts.Data == actual.DataFilled })
+	differs := slices.ContainsFunc(begun, func(h *engine.Host) bool {
+		installed, known := planning.BootstrapOf(h.Facts.Files[h.Unit().Path].Text)
+		return known && installed.State == "new" && installed != desired.Founding(s.Cluster)
+	})
+	used := slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool {
+		record := h.Facts.Record
+		ours := record.Cluster == s.Cluster.Name && record.Member == h.Name
+		return record.ClusterID != "" || h.Facts.Restoring != (actual.Restoring{}) || h.Facts.Adoption.Begun() || slices.Contains(begun, h) && !ours
+	})
+	if !differs || used || len(s.Absent)+len(s.Replaces) > 0 {
+		return nil
+	}
+	op := diagnosis.Operation{Action: diagnosis.Clear, Names: engine.Names(begun)}
+	if err := diagnosis.Allow(op, s.ReadInitialMembers(ctx, op.Names)); err != nil {
+		s.Log.Debug("the cluster is not known to be unformed", "error", err)
+		return nil
+	}
+	return begun
+}
+
+func planClearing(s *converge.State, hosts []*engine.Host) *plan.Plan {
+	p := &plan.Plan{Cluster: s.Cluster.Name, Hosts: engine.Names(s.Hosts)}
+	for _, h := range hosts {
+		p.Changes = append(p.Changes, plan.Change{
+			Host: h.Name, Action: plan.Update, Kind: plan.Directory, Name: h.Want.Member.DataDir, Task: plan.MoveDataAside,
+			Details: []string{"the member stops, and its data is moved aside: it has never had a leader, and has other addresses than the inventory"},
+		})
+	}
+	p.Changes = append(p.Changes, plan.Change{Action: plan.Note, Kind: plan.Member, Name: s.Cluster.Name, Details: []string{"a second plan then creates the cluster"}})
+	return p
+}
+
+// clearUnformed clears the hosts of a cluster that has never formed.
+func clearUnformed(o Options, s *converge.State) func(context.Context) error {
+	return func(ctx context.Context) error {
+		hosts := unformed(ctx, s)
+		if len(hosts) == 0 {
+			return nil
+		}
+		p := planClearing(s, hosts)
+		if o.Approved != "" && o.Approved != p.Fingerprint() {
+			return nil // the comparison of the plans refuses
+		}
+		if o.Confirm != nil {
+			s.Plan = p
+			if err := s.Approve(o.Confirm)(ctx); err != nil {
+				return err
+			}
+			if err := errors.Join(s.Lock(ctx), s.On(s.Hosts, func(h *engine.Host) error { return converge.ReadFacts(ctx, h) })); err != nil {
+				return err
+			}
+			hosts = unformed(ctx, s) // the operator may have taken long
+		}
+		err := s.On(hosts, func(h *engine.Host) error {
+			h.Role, h.Planned = engine.Replaced, p.Of(h.Name)
+			defer func() { h.Role = engine.Stays }()
+			return errors.Join(converge.MakeRoom(ctx, h), converge.ReadFacts(ctx, h))
+		})
+		if err == nil && o.Approved != "" {
+			return engine.Local(hint.Add(errors.New("the hosts are cleared, and the cluster needs a second plan"), "run muster plan"))
+		}
+		return err
+	}
 }

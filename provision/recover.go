@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
@@ -29,7 +28,7 @@ type RecoverOptions struct {
 	// Copy is as in RestoreOptions, for hosts that are clones.
 	Copy bool
 	// Confirm is shown what was found and says whether to go on.
-	Confirm func(recovery.Find) (bool, error)
+	Confirm func(recovery.Choice) (bool, error)
 }
 
 // Recover rebuilds a cluster that has lost its quorum for good, on all hosts of the inventory,
@@ -68,13 +67,13 @@ func rebuild(ctx context.Context, begun time.Time, o Options, how RecoverOptions
 	if r.Resumed {
 		next.BumpRevision, next.AboveKnown = r.Bump, false
 	}
-	s.Operation, s.Seen, s.Findings = "restore", nil, nil // the members have stopped since
+	s.Operation, s.Readings, s.Findings = "restore", nil, nil // the members have stopped since
 	restoring := &restore.Restore{State: s, Recovers: true, ChangesServer: r.ChangesServer, Before: r.Other}
 	restoring.SetPast(r.Past)
 	defer restoring.RemoveScratch()
 	var report *RestoreReport
 	read := func(ctx context.Context) error { return readSource(ctx, cluster, o, next, restoring) }
-	if err = s.Do(ctx, engine.Together("resume", read)); err == nil {
+	if err = s.Do(ctx, engine.Once("resume", read)); err == nil {
 		report, err = runRestore(ctx, begun, o, next, restoring)
 	}
 	if err != nil {
@@ -85,13 +84,13 @@ func rebuild(ctx context.Context, begun time.Time, o Options, how RecoverOptions
 
 // saveCopy stops the members, and makes a snapshot of the most complete data.
 func saveCopy(ctx context.Context, o Options, how RecoverOptions, r *recovery.Recovery, stopped *stoppedMembers) (err error) {
-	lock, examine := lockSteps(r.State), engine.Together("quorum", r.RefuseQuorum)
+	lock, examine := lockSteps(r.State), engine.Once("quorum", r.RefuseQuorum)
 	if r.ChangesServer { // apply has locked the hosts
-		lock, examine = nil, engine.Together("preflight", r.PrepareChange)
+		lock, examine = nil, engine.Once("preflight", r.PrepareChange)
 	}
 	err = r.Do(ctx, append(lock,
-		engine.EachHost("facts", converge.GatherFacts),
-		engine.Together("resume", func(ctx context.Context) error {
+		engine.EachHost("facts", converge.ReadFactsAndTimeDisk),
+		engine.Once("resume", func(ctx context.Context) error {
 			if err := preflight.Outdated(r.Run, r.PKI); err != nil {
 				return err
 			}
@@ -107,8 +106,8 @@ func saveCopy(ctx context.Context, o Options, how RecoverOptions, r *recovery.Re
 	defer tidy(ctx, r.State, r.Tidy) // also when the operator declines or is interrupted
 	err = r.Do(ctx,
 		examine,
-		engine.Together("preflight", (&restore.Restore{State: r.State, CAKeyLost: how.NewCA}).CheckCAKey),
-		engine.Together("permit", func(ctx context.Context) error {
+		engine.Once("preflight", (&restore.Restore{State: r.State, CAKeyLost: how.NewCA}).CheckCAKey),
+		engine.Once("permit", func(ctx context.Context) error {
 			if r.ChangesServer {
 				return nil
 			}
@@ -118,22 +117,22 @@ func saveCopy(ctx context.Context, o Options, how RecoverOptions, r *recovery.Re
 			return permitOtherServer(ctx, r.State)
 		}),
 		engine.EachHost("inspect", r.Inspect),
-		engine.Together("confirm", r.Choose(how.Confirm)),
+		engine.Once("confirm", r.Choose(how.Confirm)),
 	)
 	if err != nil {
 		return err
 	}
 	r.Operation = "restore" // so its hooks run before the members stop
 	stopped.hosts = r.Only(func(h *engine.Host) bool { return h.Facts.MemberRuns() })
-	stopped.served = slices.ContainsFunc(r.Seen.Hosts, func(h diagnosis.Host) bool { return h.Member.Serves })
-	err = r.Do(ctx, engine.Together("stop", r.Stop))
+	stopped.served = slices.ContainsFunc(r.Readings.Hosts, func(h diagnosis.Host) bool { return h.Member.Serves })
+	err = r.Do(ctx, engine.Once("stop", r.Stop))
 	if r.File != "" && !r.ChangesServer { // Stop has saved data that was only in memory, and those members cannot start again
 		stopped.hosts = nil
 	}
 	if err != nil {
 		return err
 	}
-	return r.Do(ctx, engine.Together("save", r.Save))
+	return r.Do(ctx, engine.Once("save", r.Save))
 }
 
 // stoppedMembers are those that ran before a recovery. If they served, it has also blocked their writes.
@@ -150,7 +149,7 @@ func (m stoppedMembers) startAgain(ctx context.Context, s *converge.State) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.Members.Ready.Timeout)
 	defer cancel()
 	// The record of the switch may have reached a host although its write has failed.
-	err := s.On(s.Hosts, func(h *engine.Host) error { return converge.Glance(ctx, h) })
+	err := s.On(s.Hosts, func(h *engine.Host) error { return converge.ReadFactsWithoutBinaries(ctx, h) })
 	if err != nil || slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return h.Facts.Restoring.Recovers }) {
 		return
 	}
@@ -166,17 +165,4 @@ func (m stoppedMembers) startAgain(ctx context.Context, s *converge.State) {
 	if err != nil {
 		s.Report(engine.Warning, "stop", "", fmt.Sprintf("the members may still be stopped, or refuse writes (%v); run muster status", err))
 	}
-}
-
-// connectAll is engine.Connect for an operation that rebuilds the cluster on every host.
-func connectAll(ctx context.Context, h *engine.Host) error {
-	err := engine.Connect(ctx, h)
-	if err == nil {
-		return nil
-	}
-	lost := "if this machine is lost, enter a new one in the inventory, or remove it from there"
-	if fix := hint.Of(err); fix != "" {
-		lost = fix + "; " + lost
-	}
-	return hint.Add(err, lost)
 }

@@ -62,20 +62,20 @@ func resetSteps(o ResetOptions, last *lastSave) []engine.Step {
 	look, _ := apiServerSteps(r.State)
 	steps := append([]engine.Step{
 		engine.EachHost("connect", engine.Connect),
-		engine.Together("lock", r.Lock),
-		engine.EachHost("facts", converge.GatherFacts),
+		engine.Once("lock", r.Lock),
+		engine.EachHost("facts", converge.ReadFactsAndTimeDisk),
 	}, look...)
 	steps = append(steps,
-		engine.Together("preflight", r.Preflight),
-		engine.Together("look", r.Look),
-		engine.Together("survey", func(ctx context.Context) error {
+		engine.Once("preflight", r.Preflight),
+		engine.Once("look", r.Look),
+		engine.Once("survey", func(ctx context.Context) error {
 			return errors.Join(r.AskMembers(ctx), spareAPIServers(ctx, r))
 		}),
-		engine.Together("permit", r.PermitReset),
-		engine.Together("confirm", r.Confirm(o.Confirm)),
+		engine.Once("permit", r.PermitReset),
+		engine.Once("confirm", r.Confirm(o.Confirm)),
 	)
 	if o.Data {
-		steps = append(steps, engine.Together("save", last.run))
+		steps = append(steps, engine.Once("save", last.run))
 	}
 	steps = append(steps,
 		engine.EachHost("backups/remove", removal.RemoveBackup),
@@ -83,7 +83,7 @@ func resetSteps(o ResetOptions, last *lastSave) []engine.Step {
 		engine.EachHost("files/remove", r.RemoveFiles),
 	)
 	if len(look) > 0 {
-		steps = append(steps, engine.Together("delivered files", apiserver.Remove(r.Run, r.PKI)))
+		steps = append(steps, engine.Once("delivered files", apiserver.Remove(r.Run, r.PKI)))
 	}
 	if o.Data {
 		steps = append(steps, engine.EachHost("data", r.RemoveData))
@@ -98,7 +98,7 @@ func spareAPIServers(ctx context.Context, r *removal.Removal) error {
 			return nil
 		}
 		if err := r.ControlPlane().MayDeleteFiles(ctx, a, r.Outlived()); err != nil {
-			a.OnlyCalls = true
+			a.CertificatesManagedElsewhere = true
 			a.Warn("the certificates of the kube-apiserver stay, because " + err.Error())
 		}
 		return nil
@@ -167,26 +167,26 @@ func Remove(ctx context.Context, cluster *inventory.Cluster, o Options, host str
 	r := reset.removal(s, host)
 	var kubernetes kube.Service
 	steps := []engine.Step{
-		engine.Together("connect", s.ConnectPresent),
-		engine.Together("lock", s.Lock),
-		engine.EachHost("facts", converge.GatherFacts),
-		engine.Together("preflight", func(ctx context.Context) error {
+		engine.Once("connect", s.ConnectPresent),
+		engine.Once("lock", s.Lock),
+		engine.EachHost("facts", converge.ReadFactsAndTimeDisk),
+		engine.Once("preflight", func(ctx context.Context) error {
 			if err := r.Preflight(ctx); err != nil {
 				return err
 			}
-			s.Findings = s.ReadCluster(ctx, converge.ReadOptions{Looked: true, Undecided: true}).Findings
+			s.Findings = s.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, SkipDataSources: true}).Findings
 			s.Findings = slices.DeleteFunc(s.Findings, func(f diagnosis.Finding) bool { // a copy is no member, and needs this command
-				m := s.Seen.Of(f.Where).Facts.Value.Mismatch
+				m := s.Readings.Of(f.Where).Facts.Value.Mismatch
 				return m != nil && m.Copy
 			})
 			return refuseOtherCluster(s)
 		}),
-		engine.Together("look", r.Look),
-		engine.Together("survey", r.AskMembers),
-		engine.Together("check", r.CheckLeaving(host)),
-		engine.Together("permit", r.PermitRemove),
-		engine.Together("confirm", r.Confirm(reset.Confirm)),
-		engine.Together("leave", noting(s, &kubernetes, r.Leave(host))),
+		engine.Once("look", r.Look),
+		engine.Once("survey", r.AskMembers),
+		engine.Once("check", r.CheckLeaving(host)),
+		engine.Once("permit", r.PermitRemove),
+		engine.Once("confirm", r.Confirm(reset.Confirm)),
+		engine.Once("leave", noting(s, &kubernetes, r.Leave(host))),
 		engine.EachHost("backups/remove", removal.RemoveBackup),
 		engine.EachHost("stop", removal.StopMember),
 		engine.EachHost("files/remove", r.RemoveFiles),

@@ -52,18 +52,13 @@ type RestoreOptions struct {
 	Confirm func(restore.Loss) (bool, error)
 }
 
-// lockSteps begin an operation that rebuilds the cluster on every host.
-func lockSteps(s *converge.State) []engine.Step {
-	return []engine.Step{engine.EachHost("connect", connectAll), engine.Together("lock", s.Lock)}
-}
-
 // restoreSteps returns what Restore does on the locked hosts, in order. Everything that can fail for a
 // known reason comes before the members stop, with every server.
 func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *ControlPlane) []engine.Step {
 	var kubernetes kube.Service
 	steps := []engine.Step{
-		engine.EachHost("facts", converge.GatherFacts),
-		engine.Together("resume", func(ctx context.Context) error {
+		engine.EachHost("facts", converge.ReadFactsAndTimeDisk),
+		engine.Once("resume", func(ctx context.Context) error {
 			if how.File == "" {
 				return s.Resume(ctx)
 			}
@@ -77,16 +72,16 @@ func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *C
 			}
 			return s.Resume(ctx)
 		}),
-		engine.Together("preflight", func(ctx context.Context) error {
+		engine.Once("preflight", func(ctx context.Context) error {
 			if err := s.Preflight(ctx); err != nil || s.Recovers { // recover has checked the releases before it stopped the members
 				return err
 			}
 			_, err := checkReleases(ctx, s.State, o)
 			return err
 		}),
-		engine.Together("examine", s.FindPresent),
-		engine.Together("preflight", func(ctx context.Context) error { return cmp.Or(s.CheckLocation(ctx), s.CheckCAKey(ctx)) }),
-		engine.Together("encryption keys", func(ctx context.Context) error {
+		engine.Once("examine", s.FindPresent),
+		engine.Once("preflight", func(ctx context.Context) error { return cmp.Or(s.CheckLocation(ctx), s.CheckCAKey(ctx)) }),
+		engine.Once("encryption keys", func(ctx context.Context) error {
 			if s.Readable() == "" {
 				return nil
 			}
@@ -96,41 +91,41 @@ func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *C
 			}
 			return ctx.Err()
 		}),
-		engine.Together("permit", func(ctx context.Context) error {
+		engine.Once("permit", func(ctx context.Context) error {
 			if s.Recovers || !s.Begins() { // the operator has agreed before the members stopped
 				return nil
 			}
 			return permitOtherServer(ctx, s.State)
 		}),
-		engine.Together("confirm", s.Confirm(how.Confirm)),
-		engine.Together("certificates", noting(s.State, &kubernetes, s.MakeCertificates)),
+		engine.Once("confirm", s.Confirm(how.Confirm)),
+		engine.Once("certificates", noting(s.State, &kubernetes, s.MakeCertificates)),
 	}
 	steps = append(steps, installSteps(s.State,
-		engine.Together("save", s.SaveUnserved),
-		engine.Together("revision", s.RaiseAboveKnown),
-		engine.Together("distribute", s.Distribute),
+		engine.Once("save", s.SaveUnserved),
+		engine.Once("revision", s.RaiseAboveKnown),
+		engine.Once("distribute", s.Distribute),
 		engine.EachHost("snapshot", s.Upload),
-		engine.Together("build", s.Build),
+		engine.Once("build", s.Build),
 	)...)
 	steps = append(steps,
 		engine.EachHost("unit", switchover.TryUnit),
-		engine.Together("identify", s.Identify),
-		engine.Together("save", s.SavePresent),
-		engine.Together("remember", s.Remember),
-		engine.Together("stop", s.Stop),
+		engine.Once("identify", s.Identify),
+		engine.Once("save", s.SavePresent),
+		engine.Once("remember", s.Remember),
+		engine.Once("stop", s.Stop),
 		engine.EachHost("put aside", s.PutAside),
 		engine.EachHost("data directory", install.DataDirectory),
 		engine.EachHost("unit", install.Unit),
-		engine.Together("start", s.StartStopped),
-		engine.Together("restart if due", s.Roll),
-		engine.Together("ready", s.AwaitService),
-		engine.Together("verify", s.Verify),
-		engine.Together("compare", s.CompareKeys),
+		engine.Once("start", s.StartStopped),
+		engine.Once("restart if due", s.Roll),
+		engine.Once("ready", s.AwaitService),
+		engine.Once("verify", s.Verify),
+		engine.Once("compare", s.CompareKeys),
 		engine.EachHost("backups", install.Backup),
 		engine.EachHost("tidy images", install.TidyImages),
-		engine.Together("deliver", deliverIfPossible(s.State)),
+		engine.Once("deliver", deliverIfPossible(s.State)),
 		dropCachesStep(s, &kubernetes, restarts),
-		engine.Together("save/replaced", s.SaveReplaced),
+		engine.Once("save/replaced", s.SaveReplaced),
 	)
 	return append(append(steps, backupSteps(s.State)...), engine.EachHost("tidy", s.Tidy))
 }
@@ -145,7 +140,7 @@ func permitOtherServer(ctx context.Context, s *converge.State) error {
 
 // dropCachesStep restarts the control plane. A component that fails must not leave the restore unfinished.
 func dropCachesStep(s *restore.Restore, kubernetes *kube.Service, restarts *ControlPlane) engine.Step {
-	return engine.Together(kube.Step, func(ctx context.Context) error {
+	return engine.Once(kube.Step, func(ctx context.Context) error {
 		plane := s.ControlPlane()
 		for _, url := range s.Moves().Gone {
 			plane.Members.Leaving = append(plane.Members.Leaving, collector.HostAt("", url))
@@ -278,13 +273,6 @@ func remaining(ctx context.Context, s *converge.State, o Options) []Finding {
 		asked.askStatus(ctx, s)
 	}
 	return asked.Remaining
-}
-
-// useClient lets an operation ask the members, if the workstation has the certificates for that.
-func useClient(s *converge.State) {
-	if ca, client, err := s.PKI.OpenClient(); err == nil {
-		s.Members.CA, s.Members.Client = ca, client
-	}
 }
 
 // isOnHost reports whether a name has the form HOST:PATH, and is no file on the workstation.

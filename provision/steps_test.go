@@ -22,7 +22,7 @@ import (
 func TestEveryStepIsDeclared(t *testing.T) {
 	const width = 36 // of the live display
 	used := []string{kube.Step, kube.KeysStep, "continuous backup", "final check", "hook"}
-	step := regexp.MustCompile(`engine\.(?:Together|EachHost|EachHostOr)\("([^"]+)"`)
+	step := regexp.MustCompile(`engine\.(?:Once|EachHost|EachHostOr)\("([^"]+)"`)
 	err := filepath.WalkDir(".", func(file string, _ fs.DirEntry, err error) error {
 		if err != nil || filepath.Ext(file) != ".go" || strings.HasSuffix(file, "_test.go") {
 			return err

@@ -50,11 +50,11 @@ func (h Handshake) PEM() []byte {
 	return text
 }
 
-// Shake makes one TLS handshake with the port of a URL and shows the
+// TryHandshake makes one TLS handshake with the port of a URL and shows the
 // certificate of the pair. It neither asks for nor sends anything else, so it
 // works with peer ports and with members that are not ready. An error means
 // that there was no handshake to judge.
-func Shake(ctx context.Context, endpoint string, pair pki.Pair, dial Dial) (Handshake, error) {
+func TryHandshake(ctx context.Context, endpoint string, pair pki.Pair, dial Dial) (Handshake, error) {
 	cert, err := tls.X509KeyPair(pair.Cert, pair.Key)
 	if err != nil {
 		return Handshake{}, fmt.Errorf("read the client certificate: %w", err)

@@ -83,7 +83,7 @@ func TestShake(t *testing.T) {
 				{"a client of its CA", own.HealthcheckClient, false},
 				{"a client of another CA", other.HealthcheckClient, true},
 			} {
-				h, err := Shake(t.Context(), url, test.client, dialer)
+				h, err := TryHandshake(t.Context(), url, test.client, dialer)
 				if err != nil {
 					t.Fatalf("%s: %v", test.what, err)
 				}
@@ -107,7 +107,7 @@ func TestShakeTellsReasonsApart(t *testing.T) {
 	url := listen(t, own, func(c *tls.Config) {
 		c.VerifyConnection = func(tls.ConnectionState) error { return context.Canceled }
 	})
-	h, err := Shake(t.Context(), url, own.HealthcheckClient, dialer)
+	h, err := TryHandshake(t.Context(), url, own.HealthcheckClient, dialer)
 	if err != nil || h.Stranger || h.Served == nil {
 		t.Errorf("%+v, %v", h, err)
 	}
@@ -128,11 +128,11 @@ func TestShakeWithoutTLS(t *testing.T) {
 		}
 	}()
 	url := "https://" + l.Addr().String()
-	if _, err := Shake(t.Context(), url, own.HealthcheckClient, dialer); err == nil || !strings.Contains(err.Error(), "handshake with "+url) {
+	if _, err := TryHandshake(t.Context(), url, own.HealthcheckClient, dialer); err == nil || !strings.Contains(err.Error(), "handshake with "+url) {
 		t.Errorf("a port that speaks HTTP: %v", err)
 	}
 	_ = l.Close()
-	if _, err := Shake(t.Context(), url, own.HealthcheckClient, dialer); err == nil {
+	if _, err := TryHandshake(t.Context(), url, own.HealthcheckClient, dialer); err == nil {
 		t.Error("a closed port was judged")
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
@@ -142,7 +142,7 @@ func TestShakeWithoutTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer silent.Close() //nolint:errcheck // nothing is lost
-	if _, err := Shake(ctx, "https://"+silent.Addr().String(), own.HealthcheckClient, dialer); err == nil {
+	if _, err := TryHandshake(ctx, "https://"+silent.Addr().String(), own.HealthcheckClient, dialer); err == nil {
 		t.Error("a silent port was judged")
 	}
 }

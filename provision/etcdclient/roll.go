@@ -78,9 +78,9 @@ type Expected struct {
 	ClientURL string
 }
 
-// CallRoll compares the views of all members with what is expected and with
+// VerifyMembers compares the views of all members with what is expected and with
 // each other. The error names everything that differs, and who is missing.
-func CallRoll(expected []Expected, views map[string]View) error {
+func VerifyMembers(expected []Expected, views map[string]View) error {
 	var missing []string
 	for _, e := range expected {
 		if _, ok := views[e.Name]; !ok {
@@ -90,7 +90,7 @@ func CallRoll(expected []Expected, views map[string]View) error {
 	return disagreement(append(missing, compare(expected, views)...))
 }
 
-// Agree is CallRoll without the members that have no view.
+// Agree is VerifyMembers without the members that have no view.
 func Agree(expected []Expected, views map[string]View) error {
 	wrong := compare(expected, views)
 	var first []string

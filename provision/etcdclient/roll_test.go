@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-func TestCallRoll(t *testing.T) {
+func TestVerifyMembers(t *testing.T) {
 	expected := []Expected{
 		{"a", "https://10.0.0.1:2380", "https://10.0.0.1:2379"},
 		{"b", "https://10.0.0.2:2380", "https://10.0.0.2:2379"},
@@ -42,7 +42,7 @@ func TestCallRoll(t *testing.T) {
 		name  string
 		views map[string]View
 		want  string
-		agree bool // only CallRoll complains
+		agree bool // only VerifyMembers complains
 	}{
 		{name: "good", views: good(), agree: true},
 		{name: "one is silent", views: without("b"), want: "b did not answer", agree: true},
@@ -58,9 +58,9 @@ func TestCallRoll(t *testing.T) {
 		{name: "one too many", views: change("a", func(v *View) { v.Members = append(v.Members, &etcdserverpb.Member{Name: "x"}) }), want: "a lists 3 members, not 2"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			err := CallRoll(expected, test.views)
+			err := VerifyMembers(expected, test.views)
 			if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
-				t.Errorf("CallRoll: %v, want %q", err, test.want)
+				t.Errorf("VerifyMembers: %v, want %q", err, test.want)
 			}
 			if err := Agree(expected, test.views); (err == nil) != test.agree {
 				t.Errorf("Agree: %v", err)

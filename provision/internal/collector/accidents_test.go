@@ -96,7 +96,7 @@ func TestAdviceForRecordedAccidents(t *testing.T) {
 	for i, line := range linesOf(t, accidentsFile) {
 		a := decode(t, line)
 		r := a.Evidence.Result()
-		title := fmt.Sprintf("%d, episode %s: %s", i+1, a.Episode, diagnosis.Judge("drill", r.Observation, r.Findings).Text)
+		title := fmt.Sprintf("%d, episode %s: %s", i+1, a.Episode, diagnosis.VerdictOf("drill", r.Observation, r.Findings).Text)
 		fmt.Fprintln(&got, strings.Join(append([]string{title}, advice(r.Findings)...), "\n  "))
 	}
 	if *update {

@@ -108,7 +108,7 @@ func given(facts ...fact) Evidence {
 func founder(data *report.Data, seenCluster string) Evidence {
 	return Evidence{
 		Ledger: readingOf(workstation.Ledger{ClusterID: seenCluster}, nil),
-		Hosts:  []OfHost{{Name: "a", Facts: readingOf(diagnosis.Host{}, nil), Data: readingOf(Data{Found: data}, nil)}},
+		Hosts:  []HostReadings{{Name: "a", Facts: readingOf(diagnosis.Host{}, nil), Data: readingOf(Data{Found: data}, nil)}},
 	}
 }
 
@@ -215,8 +215,8 @@ func harms() []decision {
 	}
 	connected := func(c report.ClientCertificate) Evidence {
 		c.Name, c.Address = "calico", "192.0.2.9"
-		host := OfHost{Name: "a", Condition: readingOf(report.Condition{Clients: []report.ClientCertificate{c}}, nil)}
-		return Evidence{Now: now, Hosts: []OfHost{host}}
+		host := HostReadings{Name: "a", Condition: readingOf(report.Condition{Clients: []report.ClientCertificate{c}}, nil)}
+		return Evidence{Now: now, Hosts: []HostReadings{host}}
 	}
 	leave := func(l diagnosis.Leavers) diagnosis.Operation {
 		return diagnosis.Operation{Action: diagnosis.Uninstall, Leavers: l}

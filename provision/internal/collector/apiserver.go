@@ -17,16 +17,16 @@ import (
 	"muster/templates/shellword"
 )
 
-// Caller is a machine on which the inventory expects a kube-apiserver.
-type Caller struct {
+// APIServerHost is a machine on which the inventory expects a kube-apiserver.
+type APIServerHost struct {
 	Name string
 	// Listed reports an entry under kubernetes.apiservers.
 	Listed  bool
 	Connect func(context.Context) (*remote.Host, error)
 }
 
-// OfCaller is the reading of such a machine.
-type OfCaller struct {
+// APIServerReadings is the reading of such a machine.
+type APIServerReadings struct {
 	Name       string
 	APIServers Reading[[]diagnosis.APIServer] `json:",omitzero"`
 	StaticPods Reading[[]diagnosis.StaticPod] `json:",omitzero"`
@@ -37,13 +37,13 @@ type OfCaller struct {
 	encryption [][]byte
 }
 
-// ReadCallers reads the kube-apiservers of a cluster.
-func ReadCallers(ctx context.Context, owner ControlPlane, callers []Caller) []OfCaller {
-	read := make([]OfCaller, len(callers))
+// ReadAPIServers reads the kube-apiservers of a cluster.
+func ReadAPIServers(ctx context.Context, owner ControlPlane, callers []APIServerHost) []APIServerReadings {
+	read := make([]APIServerReadings, len(callers))
 	var all sync.WaitGroup
 	for i, c := range callers {
 		all.Go(func() {
-			read[i] = OfCaller{Name: c.Name, APIServers: readingOf(c.read(ctx, owner))}
+			read[i] = APIServerReadings{Name: c.Name, APIServers: readingOf(c.read(ctx, owner))}
 			if !owner.IsCopy && read[i].APIServers.State == Present {
 				read[i].StaticPods = readingOf(c.readStaticPods(ctx))
 			}
@@ -57,14 +57,14 @@ func ReadCallers(ctx context.Context, owner ControlPlane, callers []Caller) []Of
 }
 
 // Fails reports whether the machine has a kube-apiserver that has been started, and is not known to work.
-func (c Caller) Fails(ctx context.Context, owner ControlPlane) bool {
+func (c APIServerHost) Fails(ctx context.Context, owner ControlPlane) bool {
 	servers, err := c.read(ctx, owner)
 	return err != nil || slices.ContainsFunc(servers, func(a diagnosis.APIServer) bool {
 		return (a.Stopped != "" && !a.Idle) || a.NoStore || a.NotReady != ""
 	})
 }
 
-func (c Caller) components(ctx context.Context, owner ControlPlane) (host *remote.Host, machine ControlPlaneMachine, err error) {
+func (c APIServerHost) components(ctx context.Context, owner ControlPlane) (host *remote.Host, machine ControlPlaneMachine, err error) {
 	if host, err = c.Connect(ctx); err == nil {
 		err = needRoot(host)
 	}
@@ -74,7 +74,7 @@ func (c Caller) components(ctx context.Context, owner ControlPlane) (host *remot
 	return host, machine, err
 }
 
-func (c Caller) read(ctx context.Context, owner ControlPlane) (servers []diagnosis.APIServer, err error) {
+func (c APIServerHost) read(ctx context.Context, owner ControlPlane) (servers []diagnosis.APIServer, err error) {
 	host, err := c.Connect(ctx)
 	if err != nil {
 		return nil, err
@@ -107,7 +107,7 @@ func (c Caller) read(ctx context.Context, owner ControlPlane) (servers []diagnos
 }
 
 // withoutProcess describes the kube-apiserver that a machine is to start, if it has one.
-func (c Caller) withoutProcess(ctx context.Context, host *remote.Host, owner ControlPlane, machine ControlPlaneMachine, defined []definition) (diagnosis.APIServer, error) {
+func (c APIServerHost) withoutProcess(ctx context.Context, host *remote.Host, owner ControlPlane, machine ControlPlaneMachine, defined []definition) (diagnosis.APIServer, error) {
 	a := diagnosis.APIServer{Machine: c.Name, Delivered: true, NotFound: true, Listed: c.Listed}
 	ours, err := owner.PKI.Ours([]byte(machine.Delivered.Text))
 	if err != nil {
@@ -135,7 +135,7 @@ func (c Caller) withoutProcess(ctx context.Context, host *remote.Host, owner Con
 }
 
 // examine asks a kube-apiserver, tries its connections, and reads its log if it does not work.
-func (c Caller) examine(ctx context.Context, host *remote.Host, owner ControlPlane, p Component, a *diagnosis.APIServer) (err error) {
+func (c APIServerHost) examine(ctx context.Context, host *remote.Host, owner ControlPlane, p Component, a *diagnosis.APIServer) (err error) {
 	together(func() { err = owner.tryConnections(ctx, host, p, a) }, func() {
 		if a.Stopped == "" {
 			noteHealth(a, p.Ask(ctx, host), len(owner.Cluster.Resources()) == 0)
@@ -198,7 +198,7 @@ func noteHealth(a *diagnosis.APIServer, answer error, isMainStore bool) {
 	}
 }
 
-func (c Caller) describe(owner ControlPlane, p Component) diagnosis.APIServer {
+func (c APIServerHost) describe(owner ControlPlane, p Component) diagnosis.APIServer {
 	named, main := p.Endpoints(owner.Cluster, c.Name), len(owner.Cluster.Resources()) == 0
 	serving := certificateIn(p.Serving.Path, []byte(p.Serving.Text))
 	a := diagnosis.APIServer{
@@ -216,7 +216,7 @@ func (c Caller) describe(owner ControlPlane, p Component) diagnosis.APIServer {
 }
 
 // compareStores notes how the lists of a kube-apiserver should change.
-func (c Caller) compareStores(ctx context.Context, host *remote.Host, owner ControlPlane, p Component, a *diagnosis.APIServer) error {
+func (c APIServerHost) compareStores(ctx context.Context, host *remote.Host, owner ControlPlane, p Component, a *diagnosis.APIServer) error {
 	if a.Flag = "--" + serversFlag; len(owner.Cluster.Resources()) > 0 {
 		a.Flag = "--" + overridesFlag
 	}

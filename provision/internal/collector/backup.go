@@ -22,7 +22,7 @@ func (c *reader) awaitFirstBackup(ctx context.Context) {
 		return writes && metrics[isLeader] == 1 && last == 0 && metrics[report.BackupFailures] == 0
 	}
 	limit := time.Now().Add(firstBackupLimit)
-	c.each(func(h *Host, to *OfHost) {
+	c.each(func(h *Host, to *HostReadings) {
 		for c.Setup.BackupTo != "" && h.Remote != nil && pending(to.Metrics.Value.Values) && time.Now().Before(limit) && clock.Pause(ctx, 200*time.Millisecond) == nil {
 			to.Metrics = ReadMetrics(ctx, *h)
 		}
@@ -50,7 +50,7 @@ func (r *Result) useBackup() {
 		r.useSent(b)
 		return
 	}
-	b.LeaderUnread = slices.ContainsFunc(r.Evidence.Hosts, func(h OfHost) bool { return h.Metrics.State != Present && h.Member.State != Absent })
+	b.LeaderUnread = slices.ContainsFunc(r.Evidence.Hosts, func(h HostReadings) bool { return h.Metrics.State != Present && h.Member.State != Absent })
 	for i, h := range r.Evidence.Hosts {
 		seen, metrics := r.Hosts[i], h.Metrics.Value.Values
 		b.LeaderUnread = b.LeaderUnread && metrics[isLeader] == 0

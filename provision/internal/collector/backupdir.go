@@ -41,7 +41,7 @@ func (c *reader) readBackupDirs(ctx context.Context) {
 	if !path.IsAbs(dir) || c.Setup.Spared || len(c.hosts) < 2 {
 		return
 	}
-	c.each(func(h *Host, to *OfHost) {
+	c.each(func(h *Host, to *HostReadings) {
 		// The inventory may be ahead of the unit, except at the end of an operation.
 		usesDir := !c.o.Inspects || to.Sent.State == Present || strings.Contains(h.Facts.Files[h.unit().Path].Text, dir)
 		if h.Remote == nil || !usesDir || needRoot(h.Remote) != nil {
@@ -56,7 +56,7 @@ func (c *reader) readBackupDirs(ctx context.Context) {
 			objects = append(objects, newest)
 		}
 	}
-	c.each(func(h *Host, to *OfHost) {
+	c.each(func(h *Host, to *HostReadings) {
 		seen := to.BackupDir.Value
 		if to.BackupDir.State != Present || len(objects) == 0 {
 			return
@@ -73,7 +73,7 @@ func (c *reader) readBackupDirs(ctx context.Context) {
 func ReadBackupDirs(ctx context.Context, s Target) diagnosis.Observation {
 	c := newReader(s)
 	c.Setup.BackupTo, c.Setup.Periodic = s.Cluster.Backup.To, s.Cluster.SendsSnapshots()
-	c.each(func(h *Host, to *OfHost) {
+	c.each(func(h *Host, to *HostReadings) {
 		to.Facts = readingOf(diagnosis.Host{Restart: restartCommand(h.unit().Name, "")}, nil)
 	})
 	c.readBackupDirs(ctx)

@@ -49,7 +49,7 @@ type Dependent struct {
 }
 
 // ReadMachine reads the kube-apiservers of the cluster on one machine. Both results have the same order.
-func (s Step) ReadMachine(ctx context.Context, c Caller) (diagnosis.KubeMachine, []Dependent) {
+func (s Step) ReadMachine(ctx context.Context, c APIServerHost) (diagnosis.KubeMachine, []Dependent) {
 	m := diagnosis.KubeMachine{Name: c.Name, Listed: c.Listed && !s.Owner.IsCopy}
 	host, machine, err := c.components(ctx, s.Owner)
 	var servers []diagnosis.KubeServer

@@ -173,7 +173,7 @@ func adviceWithFailedReadings(t *testing.T) {
 func compareAdvice(before, after *Result, failed []string) (fault string) {
 	text := fmt.Sprint(after.Findings)
 	named := slices.ContainsFunc(failed, func(name string) bool { return strings.Contains(text, failure(name)) })
-	was, is := diagnosis.Judge("", before.Observation, before.Findings), diagnosis.Judge("", after.Observation, after.Findings)
+	was, is := diagnosis.VerdictOf("", before.Observation, before.Findings), diagnosis.VerdictOf("", after.Observation, after.Findings)
 	switch {
 	case len(advice(before.Findings)) > 0 && len(advice(after.Findings)) == 0:
 		return "the cluster turns green"

@@ -32,7 +32,7 @@ func (c *reader) getFrom(ctx context.Context, h *Host) Get {
 	}
 }
 
-func (h OfHost) answersReads() bool {
+func (h HostReadings) answersReads() bool {
 	return h.Member.Value.Led() && h.Member.Value.OwnRoute && !h.Member.Value.Denied
 }
 

@@ -40,7 +40,7 @@ func (a Answer) Led() bool { return a.View.Leader != 0 && a.Stuck == "" }
 
 func hexID(id uint64) string { return strconv.FormatUint(id, 16) }
 
-func (c *reader) readMember(ctx context.Context, h *Host, to *OfHost) {
+func (c *reader) readMember(ctx context.Context, h *Host, to *HostReadings) {
 	if h.Remote == nil {
 		c.askElsewhere(ctx, h, to)
 		return
@@ -59,7 +59,7 @@ func (c *reader) readMember(ctx context.Context, h *Host, to *OfHost) {
 }
 
 // askOwn asks a member through its own host, and on other routes if that cannot connect to it.
-func (c *reader) askOwn(ctx context.Context, h *Host, to *OfHost) {
+func (c *reader) askOwn(ctx context.Context, h *Host, to *HostReadings) {
 	facts, at := to.Facts.Value, h.Serving.ClientURL
 	err := absent("the address of the member leads to another machine")
 	if at != "" {
@@ -92,7 +92,7 @@ func (c *reader) askOwn(ctx context.Context, h *Host, to *OfHost) {
 
 // askElsewhere asks a member through another host and directly. It keeps the reading unless the
 // member answers: a firewall may cause any failure on these routes.
-func (c *reader) askElsewhere(ctx context.Context, h *Host, to *OfHost) {
+func (c *reader) askElsewhere(ctx context.Context, h *Host, to *HostReadings) {
 	if c.client == nil {
 		return
 	}

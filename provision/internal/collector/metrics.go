@@ -94,7 +94,7 @@ func readCondition(ctx context.Context, h *Host) Reading[report.Condition] {
 }
 
 // readReady asks a member that has not answered at its client port whether it serves all the same.
-func readReady(ctx context.Context, h *Host, to *OfHost) {
+func readReady(ctx context.Context, h *Host, to *HostReadings) {
 	if to.Ready = (Reading[bool]{}); to.Member.State == Present || to.Metrics.Value.Values[hasLeader] == 0 {
 		return
 	}
@@ -118,7 +118,7 @@ func (c *reader) confirmContacts(ctx context.Context, seen *Result) {
 	if !vouched || clock.Pause(ctx, recentContact) != nil {
 		return
 	}
-	c.each(func(h *Host, to *OfHost) {
+	c.each(func(h *Host, to *HostReadings) {
 		if len(to.Condition.Value.Peers) > 0 && h.Remote != nil {
 			to.Condition = readCondition(ctx, h)
 		}

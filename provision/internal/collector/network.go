@@ -25,8 +25,8 @@ func (c *reader) findClosedPorts(ctx context.Context, seen *Result) {
 		return err == nil || (errors.Is(err, errNoConnection) && isBound(c.hosts[i].Facts, at)) // a firewall can also drop the host's own packets
 	}
 	open := make([]bool, len(c.hosts))
-	c.each(func(h *Host, _ *OfHost) { i := slices.Index(c.hosts, h); open[i] = listens(i) })
-	c.each(func(from *Host, to *OfHost) {
+	c.each(func(h *Host, _ *HostReadings) { i := slices.Index(c.hosts, h); open[i] = listens(i) })
+	c.each(func(from *Host, to *HostReadings) {
 		i := slices.Index(c.hosts, from)
 		if !open[i] {
 			return

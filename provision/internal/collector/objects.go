@@ -15,7 +15,7 @@ import (
 // readObjects asks a member what the kube-apiservers leave open: whether any of them stores, and
 // whether a changed EncryptionConfiguration still opens the Secrets.
 func (c *reader) readObjects(ctx context.Context) {
-	at := slices.IndexFunc(c.Hosts, OfHost.answersReads)
+	at := slices.IndexFunc(c.Hosts, HostReadings.answersReads)
 	if at < 0 || c.Setup.Partial || len(c.Callers) == 0 {
 		return
 	}

@@ -21,7 +21,7 @@ type Target struct {
 	Cluster *inventory.Cluster
 	Hosts   []Host
 	// Callers are read only for a command that reports on them.
-	Callers []Caller
+	Callers []APIServerHost
 }
 
 // Host is what an operation knows of a host.
@@ -81,7 +81,7 @@ func newReader(s Target) *reader {
 	for _, h := range s.Hosts {
 		want := h.Want.Member
 		c.hosts = append(c.hosts, &h)
-		c.Hosts = append(c.Hosts, OfHost{Name: h.Name, DataDir: want.DataDir, PeerURL: want.PeerURL, ClientURL: want.ClientURL})
+		c.Hosts = append(c.Hosts, HostReadings{Name: h.Name, DataDir: want.DataDir, PeerURL: want.PeerURL, ClientURL: want.ClientURL})
 	}
 	return c
 }
@@ -92,14 +92,14 @@ func Read(ctx context.Context, s Target, o Options) (_ *Result, serving []desire
 	c := newReader(s)
 	c.o = o
 	c.readWorkstation(s)
-	callers := make(chan []OfCaller, 1)
+	callers := make(chan []APIServerReadings, 1)
 	go func() {
-		callers <- ReadCallers(ctx, ControlPlane{Cluster: s.Cluster, PKI: o.PKI, IsCopy: o.IsCopy}, s.Callers)
+		callers <- ReadAPIServers(ctx, ControlPlane{Cluster: s.Cluster, PKI: o.PKI, IsCopy: o.IsCopy}, s.Callers)
 	}()
 	owner := s.owner(c.Ledger.Value)
-	c.each(func(h *Host, to *OfHost) { to.Facts = readingOf(c.factsOf(h, owner)) })
+	c.each(func(h *Host, to *HostReadings) { to.Facts = readingOf(c.factsOf(h, owner)) })
 	c.noteUnfinished(s.Phase())
-	c.each(func(h *Host, to *OfHost) {
+	c.each(func(h *Host, to *HostReadings) {
 		if h.Remote != nil {
 			to.Clone = readingOf(c.cloneOf(ctx, h))
 		}
@@ -136,10 +136,10 @@ func Read(ctx context.Context, s Target, o Options) (_ *Result, serving []desire
 	return c.Result(), serving
 }
 
-// Pulse reads only which members serve. It needs no certificate, and takes all hosts for voters.
-func Pulse(ctx context.Context, s Target) diagnosis.Observation {
+// ReadServing reads only which members serve. It needs no certificate, and takes all hosts for voters.
+func ReadServing(ctx context.Context, s Target) diagnosis.Observation {
 	c := newReader(s)
-	c.each(func(h *Host, to *OfHost) {
+	c.each(func(h *Host, to *HostReadings) {
 		if to.Facts = readingOf(diagnosis.Host{}, h.Err); h.Remote == nil {
 			return
 		}
@@ -151,7 +151,7 @@ func Pulse(ctx context.Context, s Target) diagnosis.Observation {
 	return c.observe().Observation
 }
 
-func (c *reader) each(do func(h *Host, to *OfHost)) {
+func (c *reader) each(do func(h *Host, to *HostReadings)) {
 	var all sync.WaitGroup
 	for i, h := range c.hosts {
 		all.Go(func() { do(h, &c.Hosts[i]) })
@@ -169,13 +169,13 @@ func (c *reader) anyHost(but *Host) *Host {
 	return nil
 }
 
-// ReadFounders reads the ledger and the data directories of some hosts, for diagnosis.Clear.
-func ReadFounders(ctx context.Context, cluster *inventory.Cluster, names []string, tools Tools) diagnosis.Observation {
-	e := Evidence{Ledger: ReadLedger(cluster), Hosts: make([]OfHost, len(names))}
+// ReadInitialMembers reads the ledger and the data directories of some hosts, for diagnosis.Clear.
+func ReadInitialMembers(ctx context.Context, cluster *inventory.Cluster, names []string, tools Tools) diagnosis.Observation {
+	e := Evidence{Ledger: ReadLedger(cluster), Hosts: make([]HostReadings, len(names))}
 	var all sync.WaitGroup
 	for i, name := range names {
 		all.Go(func() {
-			e.Hosts[i] = OfHost{Name: name, Facts: readingOf(diagnosis.Host{}, nil), Data: readingOf(tools.Inspect(ctx, name))}
+			e.Hosts[i] = HostReadings{Name: name, Facts: readingOf(diagnosis.Host{}, nil), Data: readingOf(tools.Inspect(ctx, name))}
 		})
 	}
 	all.Wait()

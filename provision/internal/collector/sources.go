@@ -41,7 +41,7 @@ func (c *reader) readSources(ctx context.Context, seen *Result) {
 	if _, rebuilds := seen.Findings.Rebuild(); !rebuilds && !c.o.Rebuilding {
 		return
 	}
-	c.each(func(h *Host, to *OfHost) {
+	c.each(func(h *Host, to *HostReadings) {
 		if facts := to.Facts.Value; h.Remote == nil || facts.Unprivileged || facts.Mismatch != nil {
 			return
 		}
@@ -49,7 +49,7 @@ func (c *reader) readSources(ctx context.Context, seen *Result) {
 			to.Data = readingOf(c.o.Tools.Inspect(ctx, h.Name))
 		}
 	})
-	c.each(func(h *Host, to *OfHost) {
+	c.each(func(h *Host, to *HostReadings) {
 		// A quorum may also have formed in the meantime.
 		if to.serves() || to.Facts.Value.Started && ReadMetrics(ctx, *h).Value.Values[hasLeader] == 1 {
 			c.readMember(ctx, h, to)

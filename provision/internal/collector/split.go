@@ -26,7 +26,7 @@ func (e Evidence) without(names []string) Evidence {
 // readSurplus finds out what the members that serve another cluster have, and the others lack.
 func (c *reader) readSurplus(ctx context.Context, seen *Result) {
 	outcasts := diagnosis.Outcasts(seen.Observation)
-	at := slices.IndexFunc(c.Hosts, func(h OfHost) bool {
+	at := slices.IndexFunc(c.Hosts, func(h HostReadings) bool {
 		return h.Member.Value.Led() && h.Member.Value.OwnRoute && !slices.Contains(outcasts, h.Name)
 	})
 	for i, h := range c.hosts {

@@ -181,7 +181,7 @@ func refusalIn(l logLine) diagnosis.Quote {
 }
 
 // readStaticPods returns those for which status has something to say.
-func (c Caller) readStaticPods(ctx context.Context) (noted []diagnosis.StaticPod, err error) {
+func (c APIServerHost) readStaticPods(ctx context.Context) (noted []diagnosis.StaticPod, err error) {
 	host, err := c.Connect(ctx)
 	if err != nil {
 		return nil, err

@@ -46,7 +46,7 @@ func (h *Host) mainPID() string {
 	return "0"
 }
 
-func readLog(ctx context.Context, h *Host, to *OfHost) {
+func readLog(ctx context.Context, h *Host, to *HostReadings) {
 	facts, serves := to.Facts.Value, to.serves()
 	start, dated := to.Metrics.Value.Values[report.ProcessStart]
 	longAgo := dated && time.Since(time.Unix(int64(start), 0).Add(-facts.ClockOffset)) > crashShown
@@ -105,7 +105,7 @@ func crashIn(lines []string) (end string) {
 }
 
 // readUnits reads the settings of the member and the result of its scheduled snapshots.
-func (c *reader) readUnits(ctx context.Context, h *Host, to *OfHost) {
+func (c *reader) readUnits(ctx context.Context, h *Host, to *HostReadings) {
 	if facts := to.Facts.Value; facts.Installed && !facts.Unprivileged {
 		to.Settings = readingOf(readSettings(ctx, h, &to.Trial))
 		to.Witness = readHostWitness(ctx, h, facts)

@@ -19,7 +19,7 @@ func (e *Evidence) memberList() []*etcdserverpb.Member {
 	return nil
 }
 
-func (e *Evidence) listedID(h OfHost) string {
+func (e *Evidence) listedID(h HostReadings) string {
 	for _, m := range e.memberList() {
 		if m.Name == h.Name && slices.Contains(m.PeerURLs, h.PeerURL) {
 			return hexID(m.ID)

@@ -99,7 +99,7 @@ func refusal(f Finding, o Observation, found Findings) error {
 		return Allow(Operation{Action: Salvage}, o)
 	case blocked:
 		return errors.New("a finding blocks")
-	case verb == Replace && Judge("", o, found).Writes != WritesWork:
+	case verb == Replace && VerdictOf("", o, found).Writes != WritesWork:
 		return errors.New("no quorum")
 	case len(left) > 0:
 		return Allow(Operation{Action: LeaveOut, Names: left}, o)

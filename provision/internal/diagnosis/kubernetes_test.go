@@ -64,7 +64,7 @@ func TestKubernetesIsTheFirstAnswer(t *testing.T) {
 		}), WritesWork, false, "need the encryption key old"},
 	} {
 		found := Of(c.seen)
-		v := Judge("prod", c.seen, found)
+		v := VerdictOf("prod", c.seen, found)
 		_, problem := found.First()
 		if v.Kubernetes != c.answer || strings.HasPrefix(v.Text, "KUBERNETES IS DOWN") != (c.answer == WritesFail) || problem == c.healthy || !strings.Contains(fmt.Sprint(found), c.says) {
 			t.Errorf("%s: %+v\n%v", name, v, found)

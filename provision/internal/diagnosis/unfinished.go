@@ -35,8 +35,8 @@ var (
 
 const bringsBack = " to bring the old cluster back with all its writes"
 
-// WaysOn is the fix for a restore that has ended in its switch.
-func WaysOn(canAbort, aborting bool) string {
+// UnfinishedRestoreFix is the fix for a restore that has ended in its switch.
+func UnfinishedRestoreFix(canAbort, aborting bool) string {
 	switch {
 	case aborting:
 		return AbortRestore.run() + " again to bring the old cluster back"
@@ -108,7 +108,7 @@ func (d *diagnosis) interrupted() {
 // interruptedRestore completes the finding for a restore. Only the abort works while a host is away.
 func (d *diagnosis) interruptedRestore(f Finding, restore Unfinished) {
 	aborting := f.Next == AbortRestore
-	f.Remedy = "unless it still runs, " + WaysOn(restore.CanAbort, aborting)
+	f.Remedy = "unless it still runs, " + UnfinishedRestoreFix(restore.CanAbort, aborting)
 	if restore.Source != "" {
 		f.What += "; its snapshot is " + restore.Source
 	}

@@ -70,7 +70,7 @@ func TestEverydayIncidents(t *testing.T) {
 			"cluster majority-lost: recover --from a blocks; cluster writes-blocked: ctl -- alarm disarm (inspection)"},
 	} {
 		found := Of(c.seen)
-		verdict, health := Judge("prod", c.seen, found).Text, HealthOf(c.seen.Hosts[len(c.seen.Hosts)-1], found)
+		verdict, health := VerdictOf("prod", c.seen, found).Text, HealthOf(c.seen.Hosts[len(c.seen.Hosts)-1], found)
 		if got := summary(found); got != c.findings || verdict != c.verdict || health != c.health {
 			t.Errorf("%s:\n got %s | %s | %s\nwant %s | %s | %s", name, verdict, health, got, c.verdict, c.health, c.findings)
 		}

@@ -67,8 +67,8 @@ func (d *diagnosis) leaderless() []host {
 	return d.only(func(h host) bool { return h.Member.Leaderless })
 }
 
-// Judge returns the verdict on a cluster with its findings.
-func Judge(cluster string, o Observation, found Findings) Verdict {
+// VerdictOf returns the verdict on a cluster with its findings.
+func VerdictOf(cluster string, o Observation, found Findings) Verdict {
 	d := withoutOutcasts(o)
 	d.found = found
 	t := d.tally()

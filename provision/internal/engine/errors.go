@@ -67,7 +67,7 @@ type hostError struct {
 
 func (e *hostError) Unwrap() error { return e.error }
 
-// OnHost marks an error inside a Together step as the failure of one host. The text stays
+// OnHost marks an error inside a Once step as the failure of one host. The text stays
 // the same.
 func OnHost(host string, err error) error { return &hostError{host, err} }
 

@@ -15,9 +15,9 @@ import (
 // Host is one machine during a run: a controller, or a machine with a kube-apiserver.
 type Host struct {
 	inventory.Host
-	// OnlyCalls says that the certificates of this kube-apiserver machine are managed
+	// CertificatesManagedElsewhere says that the certificates of this kube-apiserver machine are managed
 	// elsewhere: another cluster of the inventory delivers them.
-	OnlyCalls bool
+	CertificatesManagedElsewhere bool
 	// Want is what the host should have. Files of certificates that do not exist yet
 	// have no content.
 	Want desired.Host

@@ -30,8 +30,8 @@ func EachHostOr(name string, do func(context.Context, *Host) error, decide func(
 	return Step{Name: nameOf(name), key: name, host: do, decide: decide}
 }
 
-// Together is a step that is taken once, after every host has finished the steps before.
-func Together(name string, do func(context.Context) error) Step {
+// Once is a step that is taken once, after every host has finished the steps before.
+func Once(name string, do func(context.Context) error) Step {
 	return Step{Name: nameOf(name), key: name, cluster: do}
 }
 

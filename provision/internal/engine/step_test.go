@@ -68,7 +68,7 @@ func TestTogetherWaitsForAll(t *testing.T) {
 	r, l := testRun(5, 2)
 	err := r.Do(t.Context(),
 		EachHost("one", func(context.Context, *Host) error { return nil }),
-		Together("all", func(context.Context) error {
+		Once("all", func(context.Context) error {
 			for _, h := range r.Hosts {
 				if !l.has("done one " + h.Name) {
 					t.Errorf("%s has not taken the first step", h.Name)
@@ -92,7 +92,7 @@ func TestFailureStopsTheRun(t *testing.T) {
 			return nil
 		}),
 		EachHost("two", func(context.Context, *Host) error { return nil }),
-		Together("all", func(context.Context) error {
+		Once("all", func(context.Context) error {
 			t.Error("the run goes on after a failure")
 			return nil
 		}))
@@ -135,7 +135,7 @@ func TestCancelledRunTakesNoStep(t *testing.T) {
 
 func TestFailureTogetherNamesItsHost(t *testing.T) {
 	r, _ := testRun(2, 2)
-	err := r.Do(t.Context(), Together("all", func(context.Context) error {
+	err := r.Do(t.Context(), Once("all", func(context.Context) error {
 		return fmt.Errorf("wrapped: %w", OnHost("h1", errors.New("broken")))
 	}))
 	var errs Errors

@@ -13,7 +13,7 @@ import (
 	"muster/kvserver/test/support/randomtest"
 )
 
-var modelSeeds = flag.Int("runaway.seeds", 2, "number of seeds of TestModel for each kind of growth")
+var modelSeeds = flag.Int("growthlimit.seeds", 2, "number of seeds of TestModel for each kind of growth")
 
 const (
 	modelQuota = 256 << 20

@@ -24,7 +24,7 @@ func (s *State) Preflight(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if f, blocked := s.Findings.Blocking(); blocked && s.Seen.Of(f.Where).Facts.Value.Mismatch == nil {
+	if f, blocked := s.Findings.Blocking(); blocked && s.Readings.Of(f.Where).Facts.Value.Mismatch == nil {
 		found.AddFinding(f)
 	}
 	if err := s.Refuse(found); err != nil {

@@ -61,7 +61,7 @@ func (s *State) BeforeRemoval(ctx context.Context, plane kube.Plane, r kube.Remo
 
 func (s roller) readStoreUse(ctx context.Context, query collector.LeaseQuery) collector.Reading[diagnosis.StoreUse] {
 	return query.Read(ctx, func(key string, options ...clientv3.OpOption) (got *clientv3.GetResponse, err error) {
-		c, err := s.Members.Converse()
+		c, err := s.Members.NewClients()
 		if err != nil {
 			return nil, err
 		}

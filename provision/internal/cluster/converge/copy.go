@@ -34,8 +34,8 @@ func (s *State) FindCopy() {
 	}
 }
 
-// SparesPlace reports whether the backup place of the inventory belongs to the original of this cluster.
-func (s *State) SparesPlace() bool {
+// BackupBelongsToOriginal reports whether the backup place of the inventory belongs to the original of this cluster.
+func (s *State) BackupBelongsToOriginal() bool {
 	b := s.Cluster.Backup
 	return b != nil && b.To != "" && path.Clean(b.To) == path.Clean(s.Copy.Spares)
 }

@@ -16,19 +16,19 @@ import (
 	"muster/provision/internal/host/planning"
 )
 
-// GatherFacts reads the state of a host, and measures its disk if there is no data yet.
-func GatherFacts(ctx context.Context, h *engine.Host) error {
+// ReadFactsAndTimeDisk reads the state of a host, and measures its disk if there is no data yet.
+func ReadFactsAndTimeDisk(ctx context.Context, h *engine.Host) error {
 	return locate(h, func() error { return observe(ctx, h, h.Want, true) })
 }
 
-// Look is GatherFacts without the measurement, which writes to the disk.
-func Look(ctx context.Context, h *engine.Host) error {
+// ReadFacts is ReadFactsAndTimeDisk without the measurement, which writes to the disk.
+func ReadFacts(ctx context.Context, h *engine.Host) error {
 	return locate(h, func() error { return observe(ctx, h, h.Want, false) })
 }
 
-// Glance is Look without the programs, whose checksums take most of the time. The facts are not
+// ReadFactsWithoutBinaries is Look without the programs, whose checksums take most of the time. The facts are not
 // enough for a plan.
-func Glance(ctx context.Context, h *engine.Host) error {
+func ReadFactsWithoutBinaries(ctx context.Context, h *engine.Host) error {
 	return locate(h, func() error {
 		want := h.Want
 		want.Binaries, want.Links = nil, nil

@@ -33,7 +33,7 @@ func (s *State) RunningServers(ctx context.Context) (all []collector.Server) {
 		case !l.Alive || l.Replaced:
 		case at >= 0:
 			h := s.Hosts[at]
-			all = append(all, collector.ServerOn(ctx, collector.TargetHost(h), s.Roster.Views[h.Name], s.Seen.Of(h.Name).Metrics))
+			all = append(all, collector.ServerOn(ctx, collector.TargetHost(h), s.Roster.Views[h.Name], s.Readings.Of(h.Name).Metrics))
 		case len(l.ClientURLs) > 0:
 			all = append(all, collector.ServerAt(ctx, collector.TargetHost(s.Hosts[0]), config, l.Name, l.ClientURLs[0]))
 		}

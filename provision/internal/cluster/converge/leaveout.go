@@ -87,7 +87,7 @@ func (s surveyor) leaveOut(e *engine.Error) *engine.Host {
 func (s *State) WithoutFailed(ctx context.Context, failed engine.Errors) error {
 	names := hostsOf(failed)
 	unread := s.Only(func(h *engine.Host) bool { return h.Facts.Kernel == "" && !slices.Contains(names, h.Name) })
-	if errors.Is(failed, engine.ErrLocal) || s.On(unread, func(h *engine.Host) error { return Glance(ctx, h) }) != nil || !s.surveyor().mayLeaveOut(names) {
+	if errors.Is(failed, engine.ErrLocal) || s.On(unread, func(h *engine.Host) error { return ReadFactsWithoutBinaries(ctx, h) }) != nil || !s.surveyor().mayLeaveOut(names) {
 		return failed
 	}
 	for _, e := range failed {
@@ -129,7 +129,7 @@ func (s surveyor) checkFindings(found *preflight.Error) {
 	for _, f := range s.Findings.Having(diagnosis.LeavesOut) {
 		known := slices.ContainsFunc(found.Problems, func(p preflight.Problem) bool { return p.Host == f.Where })
 		present := slices.Contains(engine.Names(s.Hosts), f.Where) && !slices.Contains(s.Replaces, f.Where)
-		if present && !known && !s.Seen.Of(f.Where).Member.Value.Led() {
+		if present && !known && !s.Readings.Of(f.Where).Member.Value.Led() {
 			found.AddFinding(f)
 		}
 	}
@@ -217,7 +217,7 @@ func (s planner) planOmissions() (notes []plan.Change) {
 		note(e.Host, "postponed: "+e.Err.Error())
 	}
 	for _, f := range s.Findings.Having(diagnosis.Overrides) {
-		settings := s.Seen.Of(f.Where).Settings.Value
+		settings := s.Readings.Of(f.Where).Settings.Value
 		restarts := len(s.Only(func(h *engine.Host) bool { return h.Name == f.Where && planning.Restarts(h.Planned) })) > 0
 		copied := f.Code == diagnosis.SecondManifest
 		switch defeats := settings.Defeats || copied && (settings.Surroundings.OtherPod || restarts); {

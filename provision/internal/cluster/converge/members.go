@@ -71,7 +71,7 @@ func (s roller) announceMoved(ctx context.Context) error {
 	if len(moved) == 0 {
 		return nil
 	}
-	c, err := s.Members.Converse()
+	c, err := s.Members.NewClients()
 	if err != nil {
 		return err
 	}

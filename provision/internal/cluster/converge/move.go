@@ -63,7 +63,7 @@ func (s *State) MoveData(ctx context.Context) error {
 	if len(due) == 0 {
 		return nil
 	}
-	c, err := s.Members.Converse()
+	c, err := s.Members.NewClients()
 	if err != nil {
 		return err
 	}

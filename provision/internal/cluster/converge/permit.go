@@ -65,8 +65,8 @@ func (s *State) Harmful() bool { return len(s.foreseen) > 0 }
 
 // observation is empty after a first apply that was interrupted.
 func (s *State) observation() diagnosis.Observation {
-	if s.Seen == nil {
+	if s.Readings == nil {
 		return diagnosis.Observation{}
 	}
-	return s.Seen.Observation
+	return s.Readings.Observation
 }

@@ -88,7 +88,7 @@ func (s *State) KeepPictures(ctx context.Context) {
 	works := make([]bool, len(callers))
 	var asking sync.WaitGroup
 	for i, h := range callers {
-		asking.Go(func() { works[i] = h.Remote != nil && !kube.Caller(s.Run, h).Fails(ctx, s.ControlPlane().Owner) })
+		asking.Go(func() { works[i] = h.Remote != nil && !kube.APIServerHost(s.Run, h).Fails(ctx, s.ControlPlane().Owner) })
 	}
 	asking.Wait()
 	for i := range callers {

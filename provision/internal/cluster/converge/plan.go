@@ -31,7 +31,7 @@ func (s *State) MakePlan(ctx context.Context) error {
 		p.Changes = append(p.Changes, s.ControlPlane().PlanKeys(ctx)...)
 	}
 	for _, h := range s.Hosts {
-		if s.Seen.Of(h.Name).Settings.Value.Stale && len(s.Replaces) == 0 { // as after the deletion of a drop-in
+		if s.Readings.Of(h.Name).Settings.Value.Stale && len(s.Replaces) == 0 { // as after the deletion of a drop-in
 			h.MarkRestartDue(true)
 		}
 		before, after := s.planner().planInterim(h)
@@ -55,7 +55,7 @@ func (s *State) MakePlan(ctx context.Context) error {
 		}
 	}
 	for _, a := range s.APIServers {
-		if !a.OnlyCalls && !slices.Contains(p.Hosts, a.Name) {
+		if !a.CertificatesManagedElsewhere && !slices.Contains(p.Hosts, a.Name) {
 			p.Hosts = append(p.Hosts, a.Name)
 		}
 		a.Planned = append([]plan.Change{}, apiserver.Plan(a)...)
@@ -91,10 +91,10 @@ func (s *State) MakePlan(ctx context.Context) error {
 
 // planLockouts names the clients whose connections a restart ends for good.
 func (s planner) planLockouts() (notes []plan.Change) {
-	if s.Seen == nil || len(s.Only(func(h *engine.Host) bool { return planning.Restarts(h.Planned) })) == 0 {
+	if s.Readings == nil || len(s.Only(func(h *engine.Host) bool { return planning.Restarts(h.Planned) })) == 0 {
 		return nil
 	}
-	for _, f := range diagnosis.LockedOutByRestart(s.Seen.Observation) {
+	for _, f := range diagnosis.LockedOutByRestart(s.Readings.Observation) {
 		notes = append(notes, plan.Change{
 			Action: plan.Note, Kind: plan.Certificate, Name: "client",
 			Details: []string{"the restart locks out a client: " + f.What + "; first " + f.Remedy},
@@ -105,12 +105,12 @@ func (s planner) planLockouts() (notes []plan.Change) {
 
 // checkEvidence refuses the parts of a plan that rest on a member which has not answered.
 func (s planner) checkEvidence(moves []plan.Change) error {
-	if s.Seen == nil {
+	if s.Readings == nil {
 		return nil
 	}
 	for _, h := range s.Only(func(h *engine.Host) bool { return h.Role == engine.Rolls || s.moves(h) }) {
 		// The records of a pull do not concern a new image.
-		bar := s.Seen.Of(h.Name).Settings.Value.Surroundings.ImageBar
+		bar := s.Readings.Of(h.Name).Settings.Value.Surroundings.ImageBar
 		if bar.Policy != "" || (len(bar.Records) > 0 && slices.Contains(h.Facts.Images, h.Want.Image)) {
 			err := fmt.Errorf("%s: the member must restart, but would not start again: %s", h.Name, bar.Cause())
 			return engine.Local(hint.Add(err, bar.Repair(h.Name).Remedy))
@@ -118,7 +118,7 @@ func (s planner) checkEvidence(moves []plan.Change) error {
 	}
 	// A member that only a certificate keeps from answering is asked again when it has the new files.
 	restart := diagnosis.Operation{Action: diagnosis.Reconfigure, Names: engine.Names(s.Only(func(h *engine.Host) bool {
-		return h.Role == engine.Stays && planning.Restarts(h.Planned) && !s.Seen.Of(h.Name).Untrusted
+		return h.Role == engine.Stays && planning.Restarts(h.Planned) && !s.Readings.Of(h.Name).Untrusted
 	}))}
 	prune := diagnosis.Operation{Action: diagnosis.Prune}
 	for _, c := range moves {
@@ -126,7 +126,7 @@ func (s planner) checkEvidence(moves []plan.Change) error {
 			prune.Names = append(prune.Names, c.Name)
 		}
 	}
-	if err := cmp.Or(diagnosis.Allow(prune, s.Seen.Observation), diagnosis.Allow(restart, s.Seen.Observation)); err != nil {
+	if err := cmp.Or(diagnosis.Allow(prune, s.Readings.Observation), diagnosis.Allow(restart, s.Readings.Observation)); err != nil {
 		return engine.Local(err)
 	}
 	return nil

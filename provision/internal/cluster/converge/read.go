@@ -22,8 +22,8 @@ import (
 type ReadOptions struct {
 	// Unreachable says, in the order of the hosts, why one is not connected. It may be nil.
 	Unreachable []error
-	// Looked says that the facts of the connected hosts are known.
-	Looked bool
+	// HasFacts says that the facts of the connected hosts are known.
+	HasFacts bool
 	// Compare is collector.Options.Thorough, with the hashes unless NoHashes is set.
 	Compare, NoHashes bool
 	// EtcdPrefix is as in keyusage.Options.
@@ -31,8 +31,8 @@ type ReadOptions struct {
 	// Tools, unless nil, has the data directories and the backup store read in any case, for an
 	// operation that rebuilds the cluster. That operation tidies up after the tools.
 	Tools *datasource.Reader
-	// Undecided never reads them.
-	Undecided bool
+	// SkipDataSources never reads them.
+	SkipDataSources bool
 	// APIServers also reads the kube-apiservers.
 	APIServers bool
 	// NewKubernetes accepts the Kubernetes that the cluster has now.
@@ -41,15 +41,15 @@ type ReadOptions struct {
 	Fitness bool
 }
 
-// ReadCluster reads the hosts of an operation, including those that it leaves out, and sets s.Seen.
+// ReadCluster reads the hosts of an operation, including those that it leaves out, and sets s.Readings.
 func (s *State) ReadCluster(ctx context.Context, o ReadOptions) *collector.Result {
 	hosts := slices.Concat(s.Hosts, s.Absent)
 	failed := make([]error, len(hosts))
 	copy(failed, o.Unreachable)
 	var all sync.WaitGroup
 	for i, h := range hosts {
-		if failed[i] == nil && h.Remote != nil && !o.Looked {
-			all.Go(func() { failed[i] = Glance(ctx, h) })
+		if failed[i] == nil && h.Remote != nil && !o.HasFacts {
+			all.Go(func() { failed[i] = ReadFactsWithoutBinaries(ctx, h) })
 		}
 	}
 	all.Wait()
@@ -58,7 +58,7 @@ func (s *State) ReadCluster(ctx context.Context, o ReadOptions) *collector.Resul
 	for _, h := range s.Hosts {
 		h.MarkRecord(owner.Record(collector.TargetHost(h)))
 	}
-	if o.Fitness && s.SparesPlace() { // a copy lacks the files for the continuous backup
+	if o.Fitness && s.BackupBelongsToOriginal() { // a copy lacks the files for the continuous backup
 		if err := s.UpdateWant(); err != nil {
 			s.Log.Debug("determine the files of a copy", "error", err)
 		}
@@ -73,7 +73,7 @@ func (s *State) ReadCluster(ctx context.Context, o ReadOptions) *collector.Resul
 		s.examineFitness(cluster)
 	}
 	if o.APIServers {
-		cluster.Callers = Callers(s.Run)
+		cluster.Callers = APIServerHosts(s.Run)
 	}
 	own := &datasource.Reader{Unlocked: true}
 	defer own.TidyAll(ctx, s.Run)
@@ -82,7 +82,7 @@ func (s *State) ReadCluster(ctx context.Context, o ReadOptions) *collector.Resul
 		h.Serving = serving[i]
 	}
 	s.Log.Debug("read the cluster", "evidence", seen.Evidence)
-	s.Seen = seen
+	s.Readings = seen
 	return seen
 }
 
@@ -107,7 +107,7 @@ func (s *State) examineFitness(cluster collector.Target) {
 
 func (o ReadOptions) forCollector(s *State, own *datasource.Reader) collector.Options {
 	read := collector.Options{
-		PKI: s.PKI, IsCopy: s.Copy.Is, Spared: s.SparesPlace(), Thorough: o.Compare, Hashes: o.Compare && !o.NoHashes, EtcdPrefix: o.EtcdPrefix,
+		PKI: s.PKI, IsCopy: s.Copy.Is, Spared: s.BackupBelongsToOriginal(), Thorough: o.Compare, Hashes: o.Compare && !o.NoHashes, EtcdPrefix: o.EtcdPrefix,
 		Inspects: o.APIServers, NewKubernetes: o.NewKubernetes,
 		Rebuilding: o.Tools != nil, Salvaging: diagnosis.Verb(s.Operation) == diagnosis.Recover,
 		Note: func(text string) { s.Report(engine.Note, "compare keys", "", text) },
@@ -115,7 +115,7 @@ func (o ReadOptions) forCollector(s *State, own *datasource.Reader) collector.Op
 	if err := preflight.Outdated(s.Run, s.PKI); errors.Is(err, pki.ErrOutdated) {
 		read.Outdated = err
 	}
-	if !o.Undecided {
+	if !o.SkipDataSources {
 		read.Tools = tools{s, cmp.Or(o.Tools, own)}
 	}
 	return read
@@ -123,7 +123,7 @@ func (o ReadOptions) forCollector(s *State, own *datasource.Reader) collector.Op
 
 // Sources returns the part of the state with which package datasource reads data directories and backups.
 func (s *State) Sources() *datasource.Run {
-	return &datasource.Run{Run: s.Run, Programs: s.Programs, Members: s.Members, Roster: s.Roster, Spared: s.SparesPlace()}
+	return &datasource.Run{Run: s.Run, Programs: s.Programs, Members: s.Members, Roster: s.Roster, Spared: s.BackupBelongsToOriginal()}
 }
 
 // tools implements collector.Tools.
@@ -165,10 +165,10 @@ func (s *State) CheckHosts(r *collector.Result) error {
 	return found.OrNil()
 }
 
-// Callers returns the machines of a run on which a kube-apiserver is expected.
-func Callers(r *engine.Run) (callers []collector.Caller) {
+// APIServerHosts returns the machines of a run on which a kube-apiserver is expected.
+func APIServerHosts(r *engine.Run) (callers []collector.APIServerHost) {
 	for _, h := range kube.Machines(r) {
-		callers = append(callers, kube.Caller(r, h))
+		callers = append(callers, kube.APIServerHost(r, h))
 	}
 	return callers
 }
@@ -177,5 +177,5 @@ func Callers(r *engine.Run) (callers []collector.Caller) {
 func (s *State) ReadInitialMembers(ctx context.Context, names []string) diagnosis.Observation {
 	reader := &datasource.Reader{Unlocked: true}
 	defer reader.TidyAll(ctx, s.Run)
-	return collector.ReadFounders(ctx, s.Cluster, names, tools{s, reader})
+	return collector.ReadInitialMembers(ctx, s.Cluster, names, tools{s, reader})
 }

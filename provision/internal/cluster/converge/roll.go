@@ -66,7 +66,7 @@ func (s *State) Roll(ctx context.Context) error {
 	if len(due) == 0 || s.roller().joinsFirst(due) {
 		return nil
 	}
-	c, err := s.Members.Converse()
+	c, err := s.Members.NewClients()
 	if err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ func (s roller) restartUnhealthy(ctx context.Context) error {
 	if len(due) == 0 {
 		return nil
 	}
-	c, err := s.Members.Converse()
+	c, err := s.Members.NewClients()
 	if err != nil {
 		return err
 	}
@@ -188,7 +188,7 @@ func (s roller) workingOn(ctx context.Context, h *engine.Host) kube.Working {
 	return w
 }
 
-func (s roller) roll(ctx context.Context, c *membership.Conversation, h *engine.Host, at place) error {
+func (s roller) roll(ctx context.Context, c *membership.Clients, h *engine.Host, at place) error {
 	working := s.workingOn(ctx, h)
 	now, err := c.PrepareStop(ctx, h)
 	if err != nil {

@@ -39,8 +39,8 @@ type State struct {
 	Roster membership.Roster
 	// Findings are the diagnosis of the cluster before it is surveyed; none for a new cluster.
 	Findings diagnosis.Findings
-	// Seen is the evidence that was read last; nil if there is none.
-	Seen *collector.Result
+	// Readings is the evidence that was read last; nil if there is none.
+	Readings *collector.Result
 	// Plan is what is to be done, once that is known.
 	Plan *plan.Plan
 	// OutdatedLists say how a person corrects the kube-apiservers that the run has left with other members.
@@ -160,7 +160,7 @@ func (s surveyor) effective(hosts []*engine.Host) *inventory.Cluster {
 			cluster.Hosts[slices.IndexFunc(cluster.Hosts, func(listed inventory.Host) bool { return listed.Name == h.Name })].Server.DataDir = h.Server.DataDir
 		}
 	}
-	if s.SparesPlace() {
+	if s.BackupBelongsToOriginal() {
 		backup := *cluster.Backup
 		backup.To, backup.Credentials, backup.CA = "", "", ""
 		cluster.Backup = &backup

@@ -76,16 +76,16 @@ func (s surveyor) askRunning(ctx context.Context) error {
 	return nil // apply creates the certificate, and asks then
 }
 
-// Ask determines the roster from the members of some hosts. It asks those whose answer is not in Seen.
+// Ask determines the roster from the members of some hosts. It asks those whose answer is not in Readings.
 func (s *State) Ask(ctx context.Context, hosts []*engine.Host) error {
-	c, err := s.Members.Converse()
+	c, err := s.Members.NewClients()
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 	known := map[string]etcdclient.View{}
 	for _, h := range hosts {
-		if answer := s.Seen.Of(h.Name).Member.Value; answer.Led() && answer.OwnRoute {
+		if answer := s.Readings.Of(h.Name).Member.Value; answer.Led() && answer.OwnRoute {
 			known[h.Name] = answer.View
 		}
 	}

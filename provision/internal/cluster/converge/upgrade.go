@@ -101,7 +101,7 @@ func (s surveyor) changeOf(ctx context.Context, h *engine.Host) (*diagnosis.Serv
 		if next == nil {
 			return nil, nil
 		}
-		release := cmp.Or(s.Seen.Of(h.Name).Metrics.Value.Release, h.Facts.Record.Release)
+		release := cmp.Or(s.Readings.Of(h.Name).Metrics.Value.Release, h.Facts.Record.Release)
 		change.From, change.To = strings.TrimSpace("musterd "+release), "etcd "+next.String()
 		return change, nil
 	}
@@ -138,7 +138,7 @@ func servesV2(h *engine.Host) bool {
 // costOfTotalLoss says what the backup of the inventory lacks at most.
 func (s surveyor) costOfTotalLoss() string {
 	switch b := s.Cluster.Backup; {
-	case b == nil || b.To == "" || s.SparesPlace():
+	case b == nil || b.To == "" || s.BackupBelongsToOriginal():
 		return "all writes since the last muster backup, because no backup is sent off the hosts"
 	case !s.Cluster.SendsSnapshots():
 		return "up to " + b.Every.Duration().String() + " of writes"
@@ -152,7 +152,7 @@ func (s surveyor) costOfTotalLoss() string {
 // after etcdctl downgrade enable. That member can go back then.
 func (s surveyor) agreedMinor(installed semver.Version) (minor int64) {
 	for _, h := range s.Hosts {
-		if v, err := semver.NewVersion(s.Seen.Of(h.Name).Metrics.Value.ClusterVersion + ".0"); err == nil {
+		if v, err := semver.NewVersion(s.Readings.Of(h.Name).Metrics.Value.ClusterVersion + ".0"); err == nil {
 			minor = max(minor, v.Minor)
 		}
 	}
@@ -167,7 +167,7 @@ func (s surveyor) agreedMinor(installed semver.Version) (minor int64) {
 // that is unknown or another server. A program that does not run must not prevent its own repair.
 func (s surveyor) installedEtcd(ctx context.Context, h *engine.Host) *semver.Version {
 	text := ""
-	if seen := s.Seen.Of(h.Name); seen.Metrics.Value.Release == "" {
+	if seen := s.Readings.Of(h.Name); seen.Metrics.Value.Release == "" {
 		text = cmp.Or(s.Roster.Views[h.Name].Version, seen.Member.Value.View.Version)
 	}
 	ask := AskVersion(h)

@@ -29,7 +29,7 @@ func (s *State) Isolate(ctx context.Context) error {
 
 // disarm ends the alarm about a member that was stopped.
 func (s roller) disarm(ctx context.Context, stopped *engine.Host) error {
-	c, err := s.Members.Converse()
+	c, err := s.Members.NewClients()
 	if err != nil {
 		return err
 	}

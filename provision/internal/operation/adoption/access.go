@@ -115,7 +115,7 @@ func (a *Adoption) AddUser(ctx context.Context) error {
 	if !a.oldCluster().lacksUser() {
 		return nil
 	}
-	c, err := a.Members.Converse()
+	c, err := a.Members.NewClients()
 	if err != nil {
 		return err
 	}

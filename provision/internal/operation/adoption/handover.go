@@ -23,7 +23,7 @@ func (a examination) readHandover(ctx context.Context) (diagnosis.Handover, erro
 	seen := diagnosis.Handover{Returns: a.Undoes, HasPassword: a.RootPassword != "", ByCertificate: a.oldCluster().byCertificate()}
 	members := *a.Members
 	members.RootPassword = a.RootPassword // an undo must know that it is right before it needs it
-	c, err := members.Converse()
+	c, err := members.NewClients()
 	if err != nil {
 		return seen, err
 	}

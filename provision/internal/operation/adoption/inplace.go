@@ -25,7 +25,7 @@ func (a *Adoption) TakeOver(ctx context.Context) error {
 	if len(due) == 0 {
 		return nil
 	}
-	c, err := a.Members.Converse()
+	c, err := a.Members.NewClients()
 	if err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func down(now membership.Roster, h *engine.Host) int {
 	return 0
 }
 
-func (a transfer) takeOver(ctx context.Context, c *membership.Conversation, h *engine.Host) error {
+func (a transfer) takeOver(ctx context.Context, c *membership.Clients, h *engine.Host) error {
 	if _, err := c.PrepareStop(ctx, h); err != nil {
 		return err
 	}
@@ -97,23 +97,23 @@ func (a transfer) succeed(ctx context.Context, h *engine.Host, old actual.Adopti
 	return a.Members.Ready.Await(ctx, h)
 }
 
-// GivenBackError reports a rollback: the new member of a host did not start, and
+// RolledBackError reports a rollback: the new member of a host did not start, and
 // the old one was started again.
-type GivenBackError struct {
+type RolledBackError struct {
 	Host  string
 	Cause error
 	// Journal is the log of the new member, oldest line first.
 	Journal []string
 }
 
-func (e *GivenBackError) Error() string {
+func (e *RolledBackError) Error() string {
 	return fmt.Sprintf("%v; the old etcd on %s was started again", e.Cause, e.Host)
 }
 
-func (e *GivenBackError) Unwrap() error { return e.Cause }
+func (e *RolledBackError) Unwrap() error { return e.Cause }
 
 // Hint says what to do about it.
-func (e *GivenBackError) Hint() string {
+func (e *RolledBackError) Hint() string {
 	if lost := new(kube.LostError); errors.As(e.Cause, &lost) {
 		return "no data was lost; " + lost.Hint()
 	}
@@ -122,7 +122,7 @@ func (e *GivenBackError) Hint() string {
 
 // returnToOld starts the old member again, with the data that it had.
 func returnToOld(ctx context.Context, h *engine.Host, cause error) error {
-	failure := &GivenBackError{Host: h.Name, Cause: cause, Journal: service.Journal(ctx, h)}
+	failure := &RolledBackError{Host: h.Name, Cause: cause, Journal: service.Journal(ctx, h)}
 	if err := undo(ctx, h); err != nil {
 		return errors.Join(failure, err)
 	}

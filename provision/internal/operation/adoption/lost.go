@@ -35,7 +35,7 @@ func (a examination) leaveOutNew() error {
 }
 
 // awaitOld waits until the old members that were started again have a leader.
-func (a transfer) awaitOld(ctx context.Context, c *membership.Conversation) error {
+func (a transfer) awaitOld(ctx context.Context, c *membership.Clients) error {
 	if len(a.Hosts) > len(a.Absent) {
 		return a.awaitLeader(ctx, c)
 	}
@@ -49,7 +49,7 @@ func (a transfer) awaitOld(ctx context.Context, c *membership.Conversation) erro
 	return hint.Add(cause, "bring those machines back; if they are lost, restart that etcd once with --force-new-cluster; then run muster adopt --undo")
 }
 
-func (a transfer) awaitLeader(ctx context.Context, c *membership.Conversation) error {
+func (a transfer) awaitLeader(ctx context.Context, c *membership.Clients) error {
 	return c.Until(ctx, "wait for the old members", func(ctx context.Context) error {
 		now := c.Ask(ctx, a.Hosts, nil)
 		if missing := a.Only(func(h *engine.Host) bool { return now.Views[h.Name].Leader == 0 }); len(missing) > 0 {

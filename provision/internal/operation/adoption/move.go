@@ -128,7 +128,7 @@ func (a *Adoption) Seal(ctx context.Context) error {
 	if a.toMove != nil {
 		return nil
 	}
-	c, err := a.Members.Converse()
+	c, err := a.Members.NewClients()
 	if err != nil {
 		return err
 	}
@@ -239,7 +239,7 @@ func (a *Adoption) Compare(ctx context.Context) error {
 }
 
 func (a transfer) compare(ctx context.Context, outcome string) error {
-	c, err := a.Members.Converse()
+	c, err := a.Members.NewClients()
 	if err != nil {
 		return err
 	}
@@ -271,7 +271,7 @@ type state struct {
 }
 
 // stateOf asks the first of some hosts whose member answers. Writes must be blocked.
-func (a transfer) stateOf(ctx context.Context, c *membership.Conversation, hosts ...*engine.Host) (s state, err error) {
+func (a transfer) stateOf(ctx context.Context, c *membership.Clients, hosts ...*engine.Host) (s state, err error) {
 	err = c.Until(ctx, "read the revision and the number of keys", func(ctx context.Context) error {
 		failed := membership.ErrNoMember
 		for _, h := range hosts {
@@ -301,7 +301,7 @@ func (a transfer) stateOf(ctx context.Context, c *membership.Conversation, hosts
 
 // Unseal lets the new members take writes.
 func (a *Adoption) Unseal(ctx context.Context) error {
-	c, err := a.Members.Converse()
+	c, err := a.Members.NewClients()
 	if err != nil {
 		return err
 	}
@@ -314,7 +314,7 @@ func (a *Adoption) Unseal(ctx context.Context) error {
 }
 
 // unseal lets the members take writes, the old or the new ones as is said.
-func (a transfer) unseal(ctx context.Context, c *membership.Conversation, which string) error {
+func (a transfer) unseal(ctx context.Context, c *membership.Clients, which string) error {
 	if err := membership.AllowWrites(ctx, c, a.Hosts...); err != nil {
 		return fmt.Errorf("allow writes on the %s members: %w", which, err)
 	}

@@ -106,7 +106,7 @@ func (a *Adoption) RehearseLocally(ctx context.Context) (*Rehearsal, error) {
 // hashOfSource asks the member that has sent a snapshot for its hash at that revision. It returns
 // nil if the revision is compacted.
 func (a examination) hashOfSource(ctx context.Context, saved *snapshot.Saved) (*clientv3.HashKVResponse, error) {
-	c, err := a.Members.Converse()
+	c, err := a.Members.NewClients()
 	if err != nil {
 		return nil, err
 	}

@@ -35,7 +35,7 @@ func (a transfer) returnAll(ctx context.Context) error {
 		return err
 	}
 	a.oldCluster().askOld()
-	c, err := a.Members.Converse()
+	c, err := a.Members.NewClients()
 	if err != nil {
 		return err
 	}
@@ -59,14 +59,14 @@ func (a transfer) returnAll(ctx context.Context) error {
 	}
 	return a.DoWithin(ctx,
 		engine.EachHost("note", awaited(a.noteReturn)),
-		engine.Together("stop", a.stopAllNew),
+		engine.Once("stop", a.stopAllNew),
 		engine.EachHost("give back", awaited(a.restoreOldData)),
 		engine.EachHost("start", remembers(a.startOldInTurn)),
-		engine.Together("await", func(ctx context.Context) error { return a.awaitOld(ctx, c) }),
-		engine.Together("compare", a.compareReturned),
-		engine.Together("unseal", func(ctx context.Context) error { return a.unseal(ctx, c, "old") }),
+		engine.Once("await", func(ctx context.Context) error { return a.awaitOld(ctx, c) }),
+		engine.Once("compare", a.compareReturned),
+		engine.Once("unseal", func(ctx context.Context) error { return a.unseal(ctx, c, "old") }),
 		engine.EachHost("forget", remembers(a.leaveToKubeadm)),
-		engine.Together("remember", func(context.Context) error {
+		engine.Once("remember", func(context.Context) error {
 			a.State.Note((*workstation.Ledger).Delete)
 			return nil
 		}),

@@ -28,7 +28,7 @@ func (a *Adoption) Guarded(steps ...engine.Step) func(context.Context) error {
 		a.Members.Ready.Blocked = true
 		if a.proved() {
 			a.oldCluster().askNew()
-			return a.DoWithin(ctx, engine.Together("start", a.StartStopped), engine.Together("ready", a.Members.AwaitReady))
+			return a.DoWithin(ctx, engine.Once("start", a.StartStopped), engine.Once("ready", a.Members.AwaitReady))
 		}
 		lasting, cancel := clock.Grace(ctx, a.Members.Ready.Timeout)
 		defer cancel()
@@ -90,7 +90,7 @@ func (a *Adoption) Undo(ctx context.Context) error {
 		return err
 	}
 	a.oldCluster().askOld()
-	c, err := a.Members.Converse()
+	c, err := a.Members.NewClients()
 	if err != nil {
 		return err
 	}
@@ -156,7 +156,7 @@ func (a transfer) checkDone(ctx context.Context, done []*engine.Host) error {
 func minorOf(version string) string { return strings.TrimSuffix(version, path.Ext(version)) }
 
 // undoDone gives a serving member that has kept its data back to the old etcd, while the others have a quorum.
-func (a transfer) undoDone(ctx context.Context, c *membership.Conversation, h *engine.Host) error {
+func (a transfer) undoDone(ctx context.Context, c *membership.Clients, h *engine.Host) error {
 	if _, err := c.PrepareStop(ctx, h); err != nil {
 		return err
 	}

@@ -126,10 +126,10 @@ func (c *CertificateCheck) runningAPIServers(ctx context.Context, r *converge.St
 	r.FindCopy()
 	seen := diagnosis.Observation{Now: time.Now(), Workstation: w}
 	machines := kube.Machines(r.Run)
-	reached := slices.DeleteFunc(converge.Callers(r.Run), func(c collector.Caller) bool {
+	reached := slices.DeleteFunc(converge.APIServerHosts(r.Run), func(c collector.APIServerHost) bool {
 		return slices.ContainsFunc(machines, func(h *engine.Host) bool { return h.Name == c.Name && h.Remote == nil })
 	})
-	for _, read := range collector.ReadCallers(ctx, r.ControlPlane().Owner, reached) {
+	for _, read := range collector.ReadAPIServers(ctx, r.ControlPlane().Owner, reached) {
 		if seen.APIServers = append(seen.APIServers, read.APIServers.Value...); read.APIServers.Err() != nil {
 			c.Findings = append(c.Findings, diagnosis.Gap{Where: read.Name, Topic: diagnosis.KubeAPIServer, Error: read.APIServers.Error}.Finding())
 		}
@@ -160,7 +160,7 @@ func (c *hostCertificates) failed(h *engine.Host, code diagnosis.Code, what stri
 func (c *hostCertificates) read(ctx context.Context, h *engine.Host, unreachable error) {
 	if unreachable != nil {
 		c.failed(h, diagnosis.HostUnreachable, "host unreachable: "+unreachable.Error())
-	} else if err := converge.Look(ctx, h); err != nil {
+	} else if err := converge.ReadFacts(ctx, h); err != nil {
 		c.failed(h, diagnosis.NotRead, strings.TrimPrefix(err.Error(), h.Name+": "))
 	}
 }

@@ -52,7 +52,7 @@ musterd.service: Main process exited, code=exited, status=1/FAILURE
 	}
 	d := &doctor{}
 	d.status.Hosts = []diagnosis.Host{{MemberID: "b2", Name: "b"}}
-	d.status.Evidence.Hosts = []collector.OfHost{{Name: "a"}}
+	d.status.Evidence.Hosts = []collector.HostReadings{{Name: "a"}}
 	d.status.Evidence.Hosts[0].Condition.Value = report.Condition{
 		LeaderChanges: []time.Time{time.Unix(11, 0), time.Unix(30, 0)},
 		SlowPeriods:   []report.SlowPeriod{{Begin: time.Unix(14, 0), Cause: report.SlowNoLeader, Requests: 9, Longest: time.Second}},

@@ -10,7 +10,7 @@ import (
 
 // probeStore tests the store of the continuous backup from every host.
 func (d *doctor) probeStore(ctx context.Context) {
-	if datasource.BackupPlace(d.run.Cluster).URL == "" || d.run.SparesPlace() {
+	if datasource.BackupPlace(d.run.Cluster).URL == "" || d.run.BackupBelongsToOriginal() {
 		return
 	}
 	tools := datasource.Reader{Unlocked: true}

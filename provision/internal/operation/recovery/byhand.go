@@ -16,13 +16,13 @@ func (r *Recovery) byHand() bool {
 
 // decide chooses the copy. Only the running member knows data that was restored by hand: the data
 // directory of the inventory may have the earlier data.
-func (r *Recovery) decide() (find *Find, inMemory bool, err error) {
+func (r *Recovery) decide() (find *Choice, inMemory bool, err error) {
 	decision := diagnosis.Rebuild(r.seen.Observation, diagnosis.Request{From: r.From})
 	if !r.byHand() {
 		find, err = findOf(r.Cluster.Name, decision, r.From)
 		return find, err == nil && decision.Source.InMemory, err
 	}
-	find = &Find{Cluster: r.Cluster.Name, Without: []string{}, Doubts: []string{"this is the data that was restored by hand, with all writes since then"}}
+	find = &Choice{Cluster: r.Cluster.Name, Without: []string{}, Doubts: []string{"this is the data that was restored by hand, with all writes since then"}}
 	for _, h := range r.seen.Hosts {
 		view := r.seen.Of(h.Name).Member.Value.View
 		c := Copy{Host: h.Name, Server: install.ServerProgram, Cluster: h.Member.ClusterID, Member: h.Member.ID, Term: view.RaftTerm, Index: view.RaftIndex, Revision: view.Revision, Voters: len(view.Members), Votes: true}

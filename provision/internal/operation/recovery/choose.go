@@ -15,10 +15,10 @@ import (
 )
 
 // Choose decides which copy is used, and asks whether to go on with it.
-func (r *Recovery) Choose(ask func(Find) (bool, error)) func(context.Context) error {
+func (r *Recovery) Choose(ask func(Choice) (bool, error)) func(context.Context) error {
 	return func(ctx context.Context) error {
 		if r.seen == nil {
-			r.seen = r.ReadCluster(ctx, converge.ReadOptions{Looked: true, Tools: &r.tools})
+			r.seen = r.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, Tools: &r.tools})
 		}
 		find, inMemory, err := r.decide()
 		if r.quorum != nil && (find == nil || !slices.ContainsFunc(find.Copies, find.isOther)) {
@@ -52,7 +52,7 @@ func (r *Recovery) Choose(ask func(Find) (bool, error)) func(context.Context) er
 
 // findOf describes a decision. Unless the operator has named a host, it refuses to drop writes that
 // another command would keep.
-func findOf(cluster string, d diagnosis.Decision, from string) (*Find, error) {
+func findOf(cluster string, d diagnosis.Decision, from string) (*Choice, error) {
 	switch {
 	case len(d.Best) == 0:
 		return nil, hint.Add(errors.New("no host has data that can be used"), "restore the last backup: muster restore FILE")
@@ -68,7 +68,7 @@ func findOf(cluster string, d diagnosis.Decision, from string) (*Find, error) {
 		return nil, hint.Add(fmt.Errorf("%s has newer writes than %s", d.Source, d.Copies[0]),
 			fmt.Sprintf("run %s to keep them, or %s to drop them", d.Command(*d.Source), d.Command(d.Copies[0])))
 	}
-	find := &Find{Cluster: cluster, Copies: []Copy{copyOf(*d.Source)}, Without: []string{}, Complete: d.Complete, Doubts: d.Doubts}
+	find := &Choice{Cluster: cluster, Copies: []Copy{copyOf(*d.Source)}, Without: []string{}, Complete: d.Complete, Doubts: d.Doubts}
 	for _, s := range d.Copies {
 		if c := copyOf(s); s.Name != d.Source.Name {
 			c.Differs = d.Apart(s)

@@ -21,8 +21,8 @@ import (
 // Copy is the data that a host has.
 type Copy = datasource.Copy
 
-// Find is what is there to rebuild a cluster from.
-type Find struct {
+// Choice is what is there to rebuild a cluster from.
+type Choice struct {
 	Cluster string `json:"cluster"`
 	// Copies are in the order of their completeness. The first one is used.
 	Copies []Copy `json:"copies"`
@@ -40,7 +40,7 @@ type Find struct {
 }
 
 // isOther reports whether a copy is of another history than the one that is used.
-func (f *Find) isOther(c Copy) bool { return c.Differs || c.Cluster != f.Copies[0].Cluster }
+func (f *Choice) isOther(c Copy) bool { return c.Differs || c.Cluster != f.Copies[0].Cluster }
 
 // Recovery holds the steps that save the most complete copy.
 type Recovery struct {
@@ -61,8 +61,8 @@ type Recovery struct {
 
 	tools  datasource.Reader
 	quorum error // the refusal that stands unless the histories differ
-	ask    func(Find) (bool, error)
-	chosen *Find
+	ask    func(Choice) (bool, error)
+	chosen *Choice
 	seen   *collector.Result
 	// inMemory reports that the chosen copy exists only in its running member.
 	inMemory bool
@@ -74,7 +74,7 @@ type Recovery struct {
 // RefuseQuorum reads the evidence, and refuses a cluster that still serves all of its writes. If a
 // host was named, Choose does it: that host may have a history which the others have lost.
 func (r *Recovery) RefuseQuorum(ctx context.Context) error {
-	r.seen = r.ReadCluster(ctx, converge.ReadOptions{Looked: true, Compare: r.From != "", Tools: &r.tools})
+	r.seen = r.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, Compare: r.From != "", Tools: &r.tools})
 	r.Findings = r.seen.Findings
 	if err := r.CheckHosts(r.seen); err != nil {
 		return err

@@ -107,7 +107,7 @@ func TestOnlyAnEqualCopyReplacesTheAcceptedOne(t *testing.T) {
 		next, data := used, &report.Data{}
 		next.Host = "b"
 		change(&next, data)
-		r := Recovery{chosen: &Find{Copies: []Copy{used, next}}, seen: &collector.Result{}}
+		r := Recovery{chosen: &Choice{Copies: []Copy{used, next}}, seen: &collector.Result{}}
 		r.seen.Hosts = []diagnosis.Host{{Name: "b", Data: data}}
 		if got := r.asGood(next, used); got != (name == "equal") {
 			t.Errorf("%s: asGood is %v", name, got)

@@ -31,7 +31,7 @@ func (r *Recovery) Resume(ctx context.Context) error {
 	case !state.Record.Recovers || state.Record.Aborting: // its snapshot may be the wrong one
 		cause := fmt.Errorf("the restore that started at %s was interrupted after it had stopped the members",
 			state.Record.Begun.Local().Format(time.DateTime))
-		return engine.Local(hint.Add(cause, diagnosis.WaysOn(state.CanAbort, state.Record.Aborting)))
+		return engine.Local(hint.Add(cause, diagnosis.UnfinishedRestoreFix(state.CanAbort, state.Record.Aborting)))
 	case state.Phase == phase.Switched && restore.DamageSince(ctx, r.State, state) != nil:
 		return ctx.Err()
 	case state.Phase != phase.Switched && r.formerServes(ctx, state):
@@ -51,7 +51,7 @@ func (r *Recovery) formerServes(ctx context.Context, state phase.State) bool {
 	if len(running) == 0 {
 		return false
 	}
-	seen := r.ReadCluster(ctx, converge.ReadOptions{Looked: true, Undecided: true})
+	seen := r.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, SkipDataSources: true})
 	return slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool {
 		return slices.Contains(running, h.Name) && h.Member.Serves && len(h.Member.Alarms) == 0
 	})

@@ -16,7 +16,7 @@ import (
 )
 
 // HasAllWrites stands for the question of a recovery in a change of the server, which must lose nothing.
-func HasAllWrites(found Find) (bool, error) {
+func HasAllWrites(found Choice) (bool, error) {
 	var cause string
 	switch {
 	case len(found.Without) > 0:
@@ -61,7 +61,7 @@ func (r *Recovery) PrepareChange(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.seen = r.ReadCluster(ctx, converge.ReadOptions{Looked: true, Tools: &r.tools})
+	r.seen = r.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, Tools: &r.tools})
 	return r.CheckHosts(r.seen)
 }
 

@@ -66,7 +66,7 @@ func markBegin(ctx context.Context, h *engine.Host) error {
 // keepWrites blocks writes through a member, which answers when it has applied all earlier writes,
 // and saves a snapshot if its data is only in memory.
 func (r *Recovery) keepWrites(ctx context.Context, h *engine.Host) error {
-	c, err := r.converse(ctx, h)
+	c, err := r.newClients(ctx, h)
 	if err != nil {
 		return err
 	}
@@ -92,9 +92,9 @@ func (r *Recovery) keepWrites(ctx context.Context, h *engine.Host) error {
 	return ctx.Err()
 }
 
-// converse uses the certificates of the host if its member cannot be asked with those of the
+// newClients uses the certificates of the host if its member cannot be asked with those of the
 // workstation: a renewal can restart the members.
-func (r *Recovery) converse(ctx context.Context, h *engine.Host) (*membership.Conversation, error) {
+func (r *Recovery) newClients(ctx context.Context, h *engine.Host) (*membership.Clients, error) {
 	if _, err := r.Members.Status(ctx, h); err != nil {
 		files, err := rotation.ReadCertificates(ctx, h)
 		if err != nil {
@@ -102,11 +102,11 @@ func (r *Recovery) converse(ctx context.Context, h *engine.Host) (*membership.Co
 		}
 		r.Members.CA, r.Members.Client = files["ca.crt"], pki.Pair{Cert: files["healthcheck-client.crt"], Key: files["healthcheck-client.key"]}
 	}
-	return r.Members.Converse()
+	return r.Members.NewClients()
 }
 
 // blockWrites lets recover go on after a failure, because that may be the last way to keep the data.
-func (r *Recovery) blockWrites(ctx context.Context, c *membership.Conversation, h *engine.Host) error {
+func (r *Recovery) blockWrites(ctx context.Context, c *membership.Clients, h *engine.Host) error {
 	ctx, cancel := context.WithTimeout(ctx, sealTimeout)
 	defer cancel()
 	r.blocked = true // also if the answer is lost
@@ -128,7 +128,7 @@ func (r *Recovery) warnNotBlocked(h *engine.Host, cause error) {
 func (r *Recovery) allowWrites(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, sealTimeout)
 	defer cancel()
-	c, err := r.Members.Converse()
+	c, err := r.Members.NewClients()
 	if err == nil {
 		defer c.Close()
 		err = membership.AllowWrites(ctx, c, r.Hosts...)

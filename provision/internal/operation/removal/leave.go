@@ -40,7 +40,7 @@ func (r *Removal) Leave(host string) func(context.Context) error {
 			}
 		}
 		if move != nil {
-			c, err := r.Members.Converse()
+			c, err := r.Members.NewClients()
 			if err != nil {
 				return err
 			}

@@ -208,7 +208,9 @@ func (r *Removal) Preflight(context.Context) error {
 		return err
 	}
 	// The removal of one host leaves the certificates on the machines of the kube-apiservers.
-	changed := slices.DeleteFunc(slices.Clone(r.APIServers), func(a *engine.Host) bool { return r.Host != "" || a.Controller() != nil || a.OnlyCalls })
+	changed := slices.DeleteFunc(slices.Clone(r.APIServers), func(a *engine.Host) bool {
+		return r.Host != "" || a.Controller() != nil || a.CertificatesManagedElsewhere
+	})
 	more, err := preflight.Examiner{Run: r.Run, Store: r.PKI}.Examine(changed, preflight.Privilege)
 	if err != nil {
 		return err

@@ -67,7 +67,7 @@ func (a *Abort) StopNew(ctx context.Context) error {
 	if err := a.On(running, func(h *engine.Host) error { return service.Stop(ctx, h) }); err != nil {
 		return err
 	}
-	if err := a.On(a.Hosts, func(h *engine.Host) error { return converge.GatherFacts(ctx, h) }); err != nil {
+	if err := a.On(a.Hosts, func(h *engine.Host) error { return converge.ReadFactsAndTimeDisk(ctx, h) }); err != nil {
 		return err
 	}
 	refusal := a.Find(ctx)
@@ -97,7 +97,7 @@ func (a *Abort) GiveBack(ctx context.Context) error {
 		if err := giveBack(ctx, h); err != nil {
 			return err
 		}
-		if err := converge.GatherFacts(ctx, h); err != nil {
+		if err := converge.ReadFactsAndTimeDisk(ctx, h); err != nil {
 			return err
 		}
 		switch {

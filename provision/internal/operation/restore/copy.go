@@ -39,7 +39,7 @@ func (s *Restore) decideCopy(ctx context.Context, seen *collector.Result) (err e
 		s.becomeCopy(seen)
 	}
 	s.Copy.Decided = true
-	if s.SparesPlace() {
+	if s.BackupBelongsToOriginal() {
 		s.Report(engine.Note, "examine", "", "the copy has no continuous backup, because "+s.Copy.Spares+" belongs to the original")
 	}
 	return nil

@@ -53,12 +53,12 @@ func (p *Past) addMember(m Member) {
 // Learn adds what the workstation, the records of the hosts, copies of the data and running
 // members tell.
 func (p *Past) Learn(ctx context.Context, s *converge.State, found []datasource.Copy) {
-	if s.Seen == nil {
+	if s.Readings == nil {
 		tools := &datasource.Reader{Unlocked: true}
 		defer tools.TidyAll(ctx, s.Run)
-		s.ReadCluster(ctx, converge.ReadOptions{Looked: true, Tools: tools})
+		s.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, Tools: tools})
 	}
-	known := s.Seen.Evidence.Ledger.Value
+	known := s.Readings.Evidence.Ledger.Value
 	if s.Copy.Is && !workstation.IsSeparate(s.Cluster) { // it describes the original
 		known = workstation.Ledger{}
 	}
@@ -74,7 +74,7 @@ func (p *Past) Learn(ctx context.Context, s *converge.State, found []datasource.
 		p.addClusters(c.Cluster)
 		p.saw(max(c.Revision, c.Reached))
 	}
-	for _, h := range s.Seen.Evidence.Hosts {
+	for _, h := range s.Readings.Evidence.Hosts {
 		p.addClusters(h.Contents.Value.ClusterID)
 		p.saw(max(h.Member.Value.View.Revision, h.History.Value.Revision))
 		for _, m := range h.Contents.Value.Members {

@@ -235,7 +235,7 @@ func (s *Restore) CompareKeys(ctx context.Context) error {
 		s.Report(engine.Note, "compare", "", "the keys are not counted, because the snapshot is gone")
 		return nil
 	}
-	c, err := s.Members.Converse()
+	c, err := s.Members.NewClients()
 	if err != nil {
 		return err
 	}

@@ -31,7 +31,7 @@ func LookAtServed(ctx context.Context, h *engine.Host, client pki.Pair) []Served
 	var all []Served
 	for _, e := range endpoints(h) {
 		call, cancel := context.WithTimeout(ctx, h.Remote.Limit(membership.CallTimeout))
-		shown, err := etcdclient.Shake(call, e.url, client, connpool.Through(h.Remote).DialContext)
+		shown, err := etcdclient.TryHandshake(call, e.url, client, connpool.Through(h.Remote).DialContext)
 		cancel()
 		all = append(all, Served{Endpoint: e.url, Role: e.role, Handshake: shown, Err: err})
 	}
@@ -73,7 +73,7 @@ func endpoints(h *engine.Host) []endpoint {
 func shakeAll(ctx context.Context, h *engine.Host, pair pki.Pair, judge func(url string, role pki.Role, shown etcdclient.Handshake) error) error {
 	for _, e := range endpoints(h) {
 		call, cancel := context.WithTimeout(ctx, h.Remote.Limit(membership.CallTimeout))
-		shown, err := etcdclient.Shake(call, e.url, pair, connpool.Through(h.Remote).DialContext)
+		shown, err := etcdclient.TryHandshake(call, e.url, pair, connpool.Through(h.Remote).DialContext)
 		cancel()
 		if err == nil {
 			err = judge(e.url, e.role, shown)

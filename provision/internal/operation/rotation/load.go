@@ -47,7 +47,7 @@ func (r *Rotation) awaitLoaded(ctx context.Context, hosts []*engine.Host, prove 
 	if len(due) == 0 {
 		return nil
 	}
-	c, err := r.Members.Converse()
+	c, err := r.Members.NewClients()
 	if err != nil {
 		return err
 	}

@@ -149,7 +149,7 @@ func (r *Rotation) hasOtherCause(unhealthy, healthy []*engine.Host) bool {
 }
 
 func (r *Rotation) installAll(ctx context.Context, h *engine.Host) error {
-	if err := converge.Look(ctx, h); err != nil {
+	if err := converge.ReadFacts(ctx, h); err != nil {
 		return err
 	}
 	return r.installCertificates(ctx, h, anyFile)
@@ -269,7 +269,7 @@ func (r *Rotation) TrustNewCA(ctx context.Context) error {
 
 func (r *Rotation) installBundle(ctx context.Context, hosts []*engine.Host) error {
 	return r.On(hosts, func(h *engine.Host) error {
-		err := converge.Look(ctx, h)
+		err := converge.ReadFacts(ctx, h)
 		if err == nil {
 			err = r.installCertificates(ctx, h, onlyTheBundle)
 		}

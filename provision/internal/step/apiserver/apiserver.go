@@ -23,7 +23,7 @@ import (
 
 // Want returns what a machine with a kube-apiserver should have.
 func Want(a *engine.Host, bundle pki.Bundle) desired.Host {
-	if a.OnlyCalls {
+	if a.CertificatesManagedElsewhere {
 		return desired.Host{Name: a.Name}
 	}
 	return desired.ForAPIServer(a.Name, bundle)
@@ -48,7 +48,7 @@ func Look(ctx context.Context, a *engine.Host) (err error) {
 			return err
 		}
 	}
-	if a.OnlyCalls {
+	if a.CertificatesManagedElsewhere {
 		return nil
 	}
 	facts, err := actual.GatherFiles(ctx, a.Remote, a.Want)
@@ -58,7 +58,7 @@ func Look(ctx context.Context, a *engine.Host) (err error) {
 
 // Examine returns what prevents the delivery of the files.
 func Examine(r *engine.Run, store *pki.Store) (*preflight.Error, error) {
-	looked := slices.DeleteFunc(slices.Clone(r.APIServers), func(a *engine.Host) bool { return a.Remote == nil || a.OnlyCalls })
+	looked := slices.DeleteFunc(slices.Clone(r.APIServers), func(a *engine.Host) bool { return a.Remote == nil || a.CertificatesManagedElsewhere })
 	alone := func(checks ...preflight.Check) preflight.Check {
 		return func(e *preflight.Exam) error {
 			if e.Controller() != nil { // the controller is examined itself
@@ -113,7 +113,7 @@ func Deliver(r *engine.Run, store *pki.Store) func(context.Context) error {
 }
 
 func deliver(ctx context.Context, a *engine.Host, store *pki.Store) error {
-	if a.OnlyCalls {
+	if a.CertificatesManagedElsewhere {
 		return nil
 	}
 	if err := Look(ctx, a); err != nil {
@@ -148,7 +148,7 @@ const noClient = "the workstation does not have the etcd client certificate of t
 
 // Delivered returns the files of ours that a machine with a kube-apiserver has.
 func Delivered(a *engine.Host, store *pki.Store) []string {
-	if foreign, err := foreignFile(a, store); a.OnlyCalls || foreign != "" || err != nil {
+	if foreign, err := foreignFile(a, store); a.CertificatesManagedElsewhere || foreign != "" || err != nil {
 		return nil
 	}
 	var paths []string

@@ -58,10 +58,10 @@ func Connect(ctx context.Context, r *engine.Run, h *engine.Host) error {
 	return fmt.Errorf("%s cannot be reached", h.Name)
 }
 
-// Caller describes one of the Machines to package collector.
-func Caller(r *engine.Run, h *engine.Host) collector.Caller {
-	listed := slices.ContainsFunc(r.APIServers, func(a *engine.Host) bool { return cmp.Or(a.Controller(), a) == h && !a.OnlyCalls })
-	return collector.Caller{Name: h.Name, Listed: listed, Connect: func(ctx context.Context) (*remote.Host, error) {
+// APIServerHost describes one of the Machines to package collector.
+func APIServerHost(r *engine.Run, h *engine.Host) collector.APIServerHost {
+	listed := slices.ContainsFunc(r.APIServers, func(a *engine.Host) bool { return cmp.Or(a.Controller(), a) == h && !a.CertificatesManagedElsewhere })
+	return collector.APIServerHost{Name: h.Name, Listed: listed, Connect: func(ctx context.Context) (*remote.Host, error) {
 		err := Connect(ctx, r, h)
 		return h.Remote, err
 	}}

@@ -63,7 +63,7 @@ func (p Plane) survey(ctx context.Context, h harm) survey {
 	found := make([][]collector.Dependent, len(machines))
 	var all sync.WaitGroup
 	for i, m := range machines {
-		all.Go(func() { s.Machines[i], found[i] = step.ReadMachine(ctx, Caller(p.Run, m)) })
+		all.Go(func() { s.Machines[i], found[i] = step.ReadMachine(ctx, APIServerHost(p.Run, m)) })
 	}
 	all.Wait()
 	for i, m := range machines {

@@ -38,7 +38,7 @@ func (c Changer) Complete(ctx context.Context) error { return c.move(ctx, planni
 // move makes changes until none is left. The next one is determined each time from what the
 // members say then.
 func (c Changer) move(ctx context.Context, next func(planning.Members, []desired.Member) (*planning.Move, error)) error {
-	conversation, err := c.Converse()
+	conversation, err := c.NewClients()
 	if err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func (c Changer) move(ctx context.Context, next func(planning.Members, []desired
 	}
 }
 
-func (c Changer) make(ctx context.Context, conversation *Conversation, now Roster, move planning.Move) error {
+func (c Changer) make(ctx context.Context, conversation *Clients, now Roster, move planning.Move) error {
 	if move.Action == plan.Remove {
 		return conversation.remove(ctx, now, move)
 	}
@@ -88,7 +88,7 @@ func (c Changer) make(ctx context.Context, conversation *Conversation, now Roste
 }
 
 // start starts a member that was added and waits until the member list has its name.
-func (c Changer) start(ctx context.Context, conversation *Conversation, h *engine.Host, now Roster) error {
+func (c Changer) start(ctx context.Context, conversation *Clients, h *engine.Host, now Roster) error {
 	if h.Role.New() {
 		if err := c.Start(ctx, h, now.Members); err != nil {
 			return err
@@ -109,7 +109,7 @@ var errNotListed = errors.New("the member list does not show the change yet")
 
 // do makes one change of the members, and repeats it until the list shows it: an answer can
 // get lost, and a change can be refused for a moment.
-func (c *Conversation) do(ctx context.Context, what, sentence string, done func(planning.Members) bool, change func(context.Context, *clientv3.Client) error) error {
+func (c *Clients) do(ctx context.Context, what, sentence string, done func(planning.Members) bool, change func(context.Context, *clientv3.Client) error) error {
 	tried := false
 	err := c.Until(ctx, what, func(ctx context.Context) error {
 		now := c.AskAll(ctx)
@@ -140,7 +140,7 @@ func (c *Conversation) do(ctx context.Context, what, sentence string, done func(
 
 // leaderClient returns a client of a member that can change the members: the leader, if it is on
 // a host of the inventory.
-func (c *Conversation) leaderClient(ctx context.Context, now Roster) (*clientv3.Client, error) {
+func (c *Clients) leaderClient(ctx context.Context, now Roster) (*clientv3.Client, error) {
 	var from *engine.Host
 	for _, h := range c.Hosts {
 		v, ok := now.Views[h.Name]
@@ -158,7 +158,7 @@ func (c *Conversation) leaderClient(ctx context.Context, now Roster) (*clientv3.
 	return nil, errors.New("no voting member of the inventory answers")
 }
 
-func (c *Conversation) add(ctx context.Context, h *engine.Host, move planning.Move) error {
+func (c *Clients) add(ctx context.Context, h *engine.Host, move planning.Move) error {
 	listed := func(m planning.Members) bool { _, ok := m.Find(h.Want.Member); return ok }
 	return c.do(ctx, "add the member "+h.Name, fmt.Sprintf("added %s as a learner, at %s", h.Name, move.PeerURL), listed, func(ctx context.Context, client *clientv3.Client) error {
 		_, err := client.MemberAddAsLearner(ctx, []string{move.PeerURL})
@@ -166,7 +166,7 @@ func (c *Conversation) add(ctx context.Context, h *engine.Host, move planning.Mo
 	})
 }
 
-func (c *Conversation) promote(ctx context.Context, h *engine.Host, move planning.Move) error {
+func (c *Clients) promote(ctx context.Context, h *engine.Host, move planning.Move) error {
 	votes := func(m planning.Members) bool {
 		l, ok := m.Find(h.Want.Member)
 		return ok && !l.Learner
@@ -181,7 +181,7 @@ func (c *Conversation) promote(ctx context.Context, h *engine.Host, move plannin
 	return c.Ready.Await(ctx, h)
 }
 
-func (c *Conversation) update(ctx context.Context, move planning.Move) error {
+func (c *Clients) update(ctx context.Context, move planning.Move) error {
 	moved := func(m planning.Members) bool {
 		return slices.ContainsFunc(m, func(l planning.Listed) bool { return l.ID == move.ID && slices.Contains(l.PeerURLs, move.PeerURL) })
 	}
@@ -192,13 +192,13 @@ func (c *Conversation) update(ctx context.Context, move planning.Move) error {
 }
 
 // Remove removes the member of a host that leaves the cluster. The rest must be a majority.
-func (c *Conversation) Remove(ctx context.Context, now Roster, move planning.Move) error {
+func (c *Clients) Remove(ctx context.Context, now Roster, move planning.Move) error {
 	return c.remove(ctx, now, move)
 }
 
 // remove removes a member from the cluster. Its host is not in the inventory: what is
 // installed there stays, and is reported.
-func (c *Conversation) remove(ctx context.Context, now Roster, move planning.Move) error {
+func (c *Clients) remove(ctx context.Context, now Roster, move planning.Move) error {
 	if err := c.SaveFirst(ctx); err != nil {
 		return err
 	}
@@ -228,7 +228,7 @@ func (c *Conversation) remove(ctx context.Context, now Roster, move planning.Mov
 }
 
 // takeLeadership makes a member of the inventory the leader before the leader is removed.
-func (c *Conversation) takeLeadership(ctx context.Context, now Roster, move planning.Move) error {
+func (c *Clients) takeLeadership(ctx context.Context, now Roster, move planning.Move) error {
 	ctx, cancel := context.WithTimeout(ctx, c.callLimit())
 	defer cancel()
 	var leader planning.Listed

@@ -65,27 +65,27 @@ func (c *Cluster) callLimit() time.Duration {
 	return limit
 }
 
-// Conversation is a set of connections to the members. Each member is reached through the
+// Clients is a set of connections to the members. Each member is reached through the
 // connection of its host, and one that is not in the inventory through any host.
-type Conversation struct {
+type Clients struct {
 	*Cluster
 	config   *tls.Config
 	releases []func(error) // of the clients that it has returned
 	mu       sync.Mutex
 }
 
-// Converse returns a set of clients for the members, with the current certificates.
+// NewClients returns a set of clients for the members, with the current certificates.
 // Each client connects when it is first used.
-func (c *Cluster) Converse() (*Conversation, error) {
+func (c *Cluster) NewClients() (*Clients, error) {
 	config, err := etcdclient.TLS(c.CA, c.Client)
 	if err != nil {
 		return nil, err
 	}
-	return &Conversation{Cluster: c, config: config}, nil
+	return &Clients{Cluster: c, config: config}, nil
 }
 
 // Close ends the use of its clients.
-func (c *Conversation) Close() {
+func (c *Clients) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, release := range c.releases {
@@ -95,12 +95,12 @@ func (c *Conversation) Close() {
 }
 
 // ClientOf returns a client of the member on a host.
-func (c *Conversation) ClientOf(h *engine.Host) (*clientv3.Client, error) {
+func (c *Clients) ClientOf(h *engine.Host) (*clientv3.Client, error) {
 	return c.client(h, h.Serving.ClientURL)
 }
 
 // client returns a client of the member at a client URL, seen from a host.
-func (c *Conversation) client(from *engine.Host, url string) (*clientv3.Client, error) {
+func (c *Clients) client(from *engine.Host, url string) (*clientv3.Client, error) {
 	client, release, err := connpool.Through(from.Remote).ClientAsRoot(c.RootPassword, url, c.config)
 	if err != nil {
 		return nil, engine.OnHost(from.Name, err)
@@ -129,7 +129,7 @@ func IsListening(ctx context.Context, from *engine.Host, text string) bool {
 // Until repeats a try until it succeeds or the time for members to become ready ends; then it
 // returns the last error. A change of the members can be refused during an election, or
 // while a member that has just started is not counted yet.
-func (c *Conversation) Until(ctx context.Context, what string, try func(context.Context) error) error {
+func (c *Clients) Until(ctx context.Context, what string, try func(context.Context) error) error {
 	outer := ctx
 	ctx, cancel := context.WithTimeout(outer, c.Ready.Timeout)
 	defer cancel()
@@ -170,7 +170,7 @@ func (c *Conversation) Until(ctx context.Context, what string, try func(context.
 var errNotListening = errors.New("no process listens on the client port")
 
 // ask calls a function with a client of the member at a client URL, seen from a host.
-func ask[T any](ctx context.Context, c *Conversation, from *engine.Host, at string, do func(context.Context, *clientv3.Client) (T, error)) (answer T, err error) {
+func ask[T any](ctx context.Context, c *Clients, from *engine.Host, at string, do func(context.Context, *clientv3.Client) (T, error)) (answer T, err error) {
 	members := connpool.Through(from.Remote)
 	if members.Reach(ctx, at, c.config, listenTimeout) != nil {
 		return answer, errNotListening
@@ -185,7 +185,7 @@ func ask[T any](ctx context.Context, c *Conversation, from *engine.Host, at stri
 
 // askOwn is ask for the member on a host, with the current certificates.
 func askOwn[T any](ctx context.Context, c *Cluster, h *engine.Host, do func(context.Context, *clientv3.Client) (T, error)) (answer T, err error) {
-	conversation, err := c.Converse()
+	conversation, err := c.NewClients()
 	if err != nil {
 		return answer, err
 	}

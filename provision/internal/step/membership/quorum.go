@@ -16,7 +16,7 @@ import (
 var errSilent = errors.New("no member answers")
 
 // LeaderLast orders hosts as the inventory does, with the leader's host at the end.
-func (c *Conversation) LeaderLast(ctx context.Context, hosts []*engine.Host) []*engine.Host {
+func (c *Clients) LeaderLast(ctx context.Context, hosts []*engine.Host) []*engine.Host {
 	now := c.AskAll(ctx)
 	rank := func(h *engine.Host) int {
 		if v := now.Views[h.Name]; v.Leader != 0 && v.Leader == v.MemberID {
@@ -31,7 +31,7 @@ func (c *Conversation) LeaderLast(ctx context.Context, hosts []*engine.Host) []*
 
 // PrepareStop waits until the cluster has a quorum without the host's member, and makes
 // another member the leader.
-func (c *Conversation) PrepareStop(ctx context.Context, h *engine.Host) (now Roster, err error) {
+func (c *Clients) PrepareStop(ctx context.Context, h *engine.Host) (now Roster, err error) {
 	err = c.Until(ctx, "restart the member on "+h.Name, func(ctx context.Context) error {
 		now = c.AskAll(ctx)
 		if len(now.Members) == 0 {
@@ -47,7 +47,7 @@ func (c *Conversation) PrepareStop(ctx context.Context, h *engine.Host) (now Ros
 
 // transferLeadership makes another voting member the leader. When none can, the member
 // resigns when it stops.
-func (c *Conversation) transferLeadership(ctx context.Context, h *engine.Host, now Roster) {
+func (c *Clients) transferLeadership(ctx context.Context, h *engine.Host, now Roster) {
 	ctx, cancel := context.WithTimeout(ctx, c.callLimit())
 	defer cancel()
 	for _, l := range now.Members {
@@ -71,7 +71,7 @@ func (c *Conversation) transferLeadership(ctx context.Context, h *engine.Host, n
 
 // Announce changes the peer URL of a member in the member list before the member restarts
 // at its new address.
-func (c *Conversation) Announce(ctx context.Context, h *engine.Host, now Roster) error {
+func (c *Clients) Announce(ctx context.Context, h *engine.Host, now Roster) error {
 	l, ok := now.Members.Find(h.Want.Member)
 	if ok && !slices.Contains(l.PeerURLs, h.Want.Member.PeerURL) {
 		return c.update(ctx, planning.Move{Action: plan.Update, ID: l.ID, Name: h.Name, PeerURL: h.Want.Member.PeerURL})
@@ -80,7 +80,7 @@ func (c *Conversation) Announce(ctx context.Context, h *engine.Host, now Roster)
 }
 
 // Retract undoes Announce.
-func (c *Conversation) Retract(ctx context.Context, h *engine.Host, peerURL string) error {
+func (c *Clients) Retract(ctx context.Context, h *engine.Host, peerURL string) error {
 	id := c.AskAll(ctx).ID(h)
 	if id == 0 {
 		return errSilent
@@ -89,7 +89,7 @@ func (c *Conversation) Retract(ctx context.Context, h *engine.Host, peerURL stri
 }
 
 // Restart restarts a member once the cluster has a quorum without it, and waits for it.
-func (c *Conversation) Restart(ctx context.Context, h *engine.Host) error {
+func (c *Clients) Restart(ctx context.Context, h *engine.Host) error {
 	if _, err := c.PrepareStop(ctx, h); err != nil {
 		return engine.OnHost(h.Name, err)
 	}
@@ -104,7 +104,7 @@ func (c *Cluster) RestartTogether(ctx context.Context, hosts []*engine.Host) err
 		voters := collector.TargetOf(c.Run)
 		joining := engine.Names(c.Only(func(h *engine.Host) bool { return h.Role == engine.Joins }))
 		voters.Hosts = slices.DeleteFunc(voters.Hosts, func(h collector.Host) bool { return slices.Contains(joining, h.Name) })
-		seen := collector.Pulse(ctx, voters)
+		seen := collector.ReadServing(ctx, voters)
 		var now, later []*engine.Host
 		var refusal error
 		for _, h := range hosts {

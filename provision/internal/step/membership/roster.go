@@ -49,7 +49,7 @@ func (c *Cluster) Expected() []etcdclient.Expected {
 }
 
 // Look asks the member of every host, and returns the views of those that answer.
-func (c *Conversation) Look(ctx context.Context, hosts []*engine.Host) (map[string]etcdclient.View, error) {
+func (c *Clients) Look(ctx context.Context, hosts []*engine.Host) (map[string]etcdclient.View, error) {
 	var mu sync.Mutex
 	views := map[string]etcdclient.View{}
 	errs := make([]error, len(hosts))
@@ -77,7 +77,7 @@ func (c *Conversation) Look(ctx context.Context, hosts []*engine.Host) (map[stri
 
 // Ask puts the roster together from the members of some hosts, and of the listed members
 // that are on no host of the inventory. It does not ask those whose views are known already.
-func (c *Conversation) Ask(ctx context.Context, hosts []*engine.Host, known map[string]etcdclient.View) Roster {
+func (c *Clients) Ask(ctx context.Context, hosts []*engine.Host, known map[string]etcdclient.View) Roster {
 	views, err := c.Look(ctx, slices.DeleteFunc(slices.Clone(hosts), func(h *engine.Host) bool { return known[h.Name].MemberID != 0 }))
 	maps.Copy(views, known)
 	if err != nil {
@@ -129,7 +129,7 @@ func ofLargestCluster(hosts []*engine.Host, views map[string]etcdclient.View) (f
 func hasList(v etcdclient.View) bool { return v.Leader != 0 && len(v.Members) > 0 }
 
 // askFormer returns the first of Former that has a leader, and its view. The URL is empty if none has.
-func (c *Conversation) askFormer(ctx context.Context) (url string, _ etcdclient.View) {
+func (c *Clients) askFormer(ctx context.Context) (url string, _ etcdclient.View) {
 	ctx, cancel := context.WithTimeout(ctx, c.callLimit())
 	defer cancel()
 	views := make([]etcdclient.View, len(c.Former))
@@ -157,12 +157,12 @@ func (c *Cluster) isAbsent(m *etcdserverpb.Member) bool {
 }
 
 // AskAll is Ask for every host whose member can be in the cluster already.
-func (c *Conversation) AskAll(ctx context.Context) Roster {
+func (c *Clients) AskAll(ctx context.Context) Roster {
 	return c.Ask(ctx, c.Only(func(h *engine.Host) bool { return !h.Role.New() }), nil)
 }
 
 // isAlive asks a member that is on no host of the inventory for its status.
-func (c *Conversation) isAlive(ctx context.Context, from *engine.Host, id uint64, urls []string) bool {
+func (c *Clients) isAlive(ctx context.Context, from *engine.Host, id uint64, urls []string) bool {
 	if len(urls) == 0 {
 		return false
 	}

@@ -68,7 +68,7 @@ func (c *Cluster) Save(ctx context.Context, place snapshot.Place) (*snapshot.Sav
 	if len(sources) > 0 || len(c.Former) == 0 {
 		return c.SaveFrom(ctx, place, sources...)
 	}
-	conversation, err := c.Converse()
+	conversation, err := c.NewClients()
 	if err != nil {
 		return nil, err
 	}

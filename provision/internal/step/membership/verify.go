@@ -30,7 +30,7 @@ var errAlarmStays = engine.Local(hint.Add(
 // one member is read linearizably from every one. It repeats this until it succeeds, because
 // an election disturbs it for a moment.
 func (c *Cluster) Verify(ctx context.Context) (views map[string]etcdclient.View, err error) {
-	conversation, err := c.Converse()
+	conversation, err := c.NewClients()
 	if err != nil {
 		return nil, err
 	}
@@ -45,7 +45,7 @@ func (c *Cluster) Verify(ctx context.Context) (views map[string]etcdclient.View,
 			v.Members = slices.DeleteFunc(v.Members, c.isAbsent)
 			views[name] = v
 		}
-		if err := etcdclient.CallRoll(expected, views); err != nil {
+		if err := etcdclient.VerifyMembers(expected, views); err != nil {
 			return err
 		}
 		if err := conversation.writeAndRead(ctx, key); err != nil {
@@ -63,7 +63,7 @@ func (c *Cluster) Verify(ctx context.Context) (views map[string]etcdclient.View,
 }
 
 // writeAndRead verifies that the cluster accepts a write and that every member returns it.
-func (c *Conversation) writeAndRead(ctx context.Context, key string) error {
+func (c *Clients) writeAndRead(ctx context.Context, key string) error {
 	first := c.Hosts[0]
 	client, err := c.ClientOf(first)
 	if err != nil {

@@ -19,16 +19,16 @@ func IsWriteBlock(alarm string) bool {
 }
 
 // BlockWrites blocks writes, through the member of any of the hosts.
-func BlockWrites(ctx context.Context, c *Conversation, hosts ...*engine.Host) error {
+func BlockWrites(ctx context.Context, c *Clients, hosts ...*engine.Host) error {
 	return set(ctx, c, hosts, pb.AlarmRequest_ACTIVATE)
 }
 
 // AllowWrites allows writes again.
-func AllowWrites(ctx context.Context, c *Conversation, hosts ...*engine.Host) error {
+func AllowWrites(ctx context.Context, c *Clients, hosts ...*engine.Host) error {
 	return set(ctx, c, hosts, pb.AlarmRequest_DEACTIVATE)
 }
 
-func set(ctx context.Context, c *Conversation, hosts []*engine.Host, action pb.AlarmRequest_AlarmAction) error {
+func set(ctx context.Context, c *Clients, hosts []*engine.Host, action pb.AlarmRequest_AlarmAction) error {
 	return c.Until(ctx, "", func(ctx context.Context) error {
 		failed := []error{}
 		for _, h := range hosts {

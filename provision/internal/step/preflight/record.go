@@ -77,7 +77,7 @@ func Interrupted(e *Exam) error {
 		e.coded(diagnosis.Interrupted, "the adoption of the etcd on this host was interrupted", "run muster adopt again, or muster adopt --undo")
 	case r.Of(state.Record.Snapshot):
 		e.coded(diagnosis.Interrupted, fmt.Sprintf("a restore that started at %s was interrupted", r.Begun.Format(time.RFC3339)),
-			diagnosis.WaysOn(state.CanAbort, state.Record.Aborting))
+			diagnosis.UnfinishedRestoreFix(state.CanAbort, state.Record.Aborting))
 	}
 	return nil
 }

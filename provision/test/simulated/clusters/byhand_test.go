@@ -53,7 +53,7 @@ func TestRestoredByHand(t *testing.T) {
 				t.Errorf("doctor: %s", advice)
 			}
 			if _, err := provision.Recover(l.context(), l.cluster, l.opts,
-				provision.RecoverOptions{From: "controller-0", Confirm: func(recovery.Find) (bool, error) { return true, nil }}); err != nil {
+				provision.RecoverOptions{From: "controller-0", Confirm: func(recovery.Choice) (bool, error) { return true, nil }}); err != nil {
 				l.fatal(err)
 			}
 			if keys := l.keys(0); keys["k1"] != "saved" || keys["k2"] != "later" {

@@ -97,14 +97,14 @@ func TestNewAddressWithoutCAKey(t *testing.T) {
 			case err == nil:
 				_, err = provision.Apply(l.context(), l.cluster, l.opts)
 			case c.stopped:
-				if _, err = l.recover(provision.RecoverOptions{Confirm: func(recovery.Find) (bool, error) {
+				if _, err = l.recover(provision.RecoverOptions{Confirm: func(recovery.Choice) (bool, error) {
 					return false,
 						nil
 				}}); !strings.Contains(hint.Of(err), "--new-ca") {
 					t.Errorf("before its confirmation, recover does not ask for --new-ca: %v", err)
 				}
 				_, err = provision.Recover(l.context(), l.cluster, l.opts,
-					provision.RecoverOptions{NewCA: true, Confirm: func(recovery.Find) (bool, error) { return true, nil }})
+					provision.RecoverOptions{NewCA: true, Confirm: func(recovery.Choice) (bool, error) { return true, nil }})
 			default:
 				if f := l.status().Findings; len(f) == 0 || !strings.Contains(f[0].Remedy, "the old address of controller-0") {
 					t.Errorf("status does not name the old address: %+v", f)

@@ -113,7 +113,7 @@ func TestResetLeavesOnlyWhatItNames(t *testing.T) {
 	recovering := func(l *lab) func() error {
 		l.systemctl("stop", 0)
 		return func() error {
-			_, err := l.recover(provision.RecoverOptions{Confirm: func(recovery.Find) (bool, error) { return true, nil }})
+			_, err := l.recover(provision.RecoverOptions{Confirm: func(recovery.Choice) (bool, error) { return true, nil }})
 			return err
 		}
 	}

@@ -86,7 +86,7 @@ func TestRestoreRecoverAndResetAtAMountPoint(t *testing.T) {
 	l.mustRestore(saved.Path, agree)
 	l.sh(0, "systemctl stop musterd")
 	_, err := provision.Recover(l.context(), l.cluster, l.opts,
-		provision.RecoverOptions{BumpRevision: bumpRevision, Confirm: func(recovery.Find) (bool, error) { return true, nil }})
+		provision.RecoverOptions{BumpRevision: bumpRevision, Confirm: func(recovery.Choice) (bool, error) { return true, nil }})
 	if err != nil {
 		l.fatal(err)
 	}

@@ -113,7 +113,7 @@ func TestInterruptedRecoverOfARunningMember(t *testing.T) {
 				cancel()
 			}
 		})
-		_, err := provision.Recover(ctx, l.cluster, o, provision.RecoverOptions{From: "controller-0", Confirm: func(recovery.Find) (bool, error) {
+		_, err := provision.Recover(ctx, l.cluster, o, provision.RecoverOptions{From: "controller-0", Confirm: func(recovery.Choice) (bool, error) {
 			l.put(0, "k2", step.after)
 			return true, nil
 		}})
@@ -159,7 +159,7 @@ func TestRecoverFromAFollowerThatLags(t *testing.T) {
 			t.Errorf("%s was stopped before the chosen member had all writes", e.Host)
 		}
 	})
-	l.mustRecover(provision.RecoverOptions{From: "controller-2", Confirm: func(recovery.Find) (bool, error) {
+	l.mustRecover(provision.RecoverOptions{From: "controller-2", Confirm: func(recovery.Choice) (bool, error) {
 		if err := testenv.Signal(pid, syscall.SIGSTOP); err != nil {
 			return false, err
 		}

@@ -19,7 +19,7 @@ import (
 func (l *lab) recover(how provision.RecoverOptions) (*provision.RestoreReport, error) {
 	l.t.Helper()
 	if how.Confirm == nil {
-		how.Confirm = func(recovery.Find) (bool, error) { return true, nil }
+		how.Confirm = func(recovery.Choice) (bool, error) { return true, nil }
 	}
 	how.BumpRevision = bumpRevision
 	return provision.Recover(l.context(), l.cluster, l.opts, how)
@@ -62,8 +62,8 @@ func TestRecoverFromTheLastMember(t *testing.T) {
 		l.hosts[i] = l.newMachine(fmt.Sprintf("controller-%d", i), fmt.Sprintf("new-%d", i))
 	}
 	l.load("")
-	var found recovery.Find
-	if _, err := l.recover(provision.RecoverOptions{Confirm: func(f recovery.Find) (bool, error) {
+	var found recovery.Choice
+	if _, err := l.recover(provision.RecoverOptions{Confirm: func(f recovery.Choice) (bool, error) {
 		found = f
 		return false,
 			nil
@@ -117,7 +117,7 @@ func TestRecoverGoesOn(t *testing.T) {
 		opts.Reporter = cutAt(t, end, cancel)
 		complete := false
 		_, err := provision.Recover(ctx, l.cluster, opts,
-			provision.RecoverOptions{BumpRevision: bumpRevision, Confirm: func(f recovery.Find) (bool, error) {
+			provision.RecoverOptions{BumpRevision: bumpRevision, Confirm: func(f recovery.Choice) (bool, error) {
 				complete = f.Complete
 				return true, nil
 			}})

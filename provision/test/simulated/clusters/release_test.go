@@ -51,7 +51,7 @@ func TestOlderMusterDoesNotDowngrade(t *testing.T) {
 		}
 	}
 	_, ofRestore := l.restore(saved.Path, agree)
-	_, ofRecover := l.recover(provision.RecoverOptions{Confirm: func(recovery.Find) (bool, error) { return true, nil }})
+	_, ofRecover := l.recover(provision.RecoverOptions{Confirm: func(recovery.Choice) (bool, error) { return true, nil }})
 	if !strings.Contains(hint.Of(ofRestore), "--allow-downgrade") || !strings.Contains(hint.Of(ofRecover), "--allow-downgrade") {
 		t.Fatalf("restore: %v; recover: %v", ofRestore, ofRecover)
 	}

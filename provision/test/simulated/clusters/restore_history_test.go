@@ -266,9 +266,9 @@ func TestEmptyClusterDoesNotHideTheBackup(t *testing.T) {
 	if _, err := l.recover(provision.RecoverOptions{}); err == nil || !strings.Contains(hint.Of(err), "run muster restore --history ") {
 		t.Errorf("a recovery without a choice: %v (%s)", err, hint.Of(err))
 	}
-	var found recovery.Find
+	var found recovery.Choice
 	if _, err := l.recover(provision.RecoverOptions{From: "controller-0",
-		Confirm: func(f recovery.Find) (bool, error) { found = f; return false, nil }}); !errors.Is(err, provision.ErrDeclined) {
+		Confirm: func(f recovery.Choice) (bool, error) { found = f; return false, nil }}); !errors.Is(err, provision.ErrDeclined) {
 		t.Fatal(err)
 	}
 	if found.Complete || found.Backup == nil || found.Backup.History != state.History || len(found.Doubts) != 1 {

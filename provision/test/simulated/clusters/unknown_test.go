@@ -160,7 +160,7 @@ func TestAFailedRecoveryAllowsWritesAgain(t *testing.T) {
 	l.mustApply()
 	l.emptyDataDirs(0)
 	_, err := provision.Recover(l.context(), l.cluster, l.opts,
-		provision.RecoverOptions{From: "controller-0", Confirm: func(recovery.Find) (bool, error) {
+		provision.RecoverOptions{From: "controller-0", Confirm: func(recovery.Choice) (bool, error) {
 			l.injectAll(simulated.Faults{FailCommands: map[string]string{"systemctl": "Connection timed out"}})
 			return true, nil
 		}})

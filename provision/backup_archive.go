@@ -44,40 +44,6 @@ func withArchiveOf(ctx context.Context, cluster *inventory.Cluster, o Options, p
 	})
 }
 
-// withReachable reads the facts of the hosts that can be reached, and calls do with those. It
-// takes no lock and runs no hook.
-func withReachable(ctx context.Context, operation string, cluster *inventory.Cluster, o Options, do func(*converge.State) error) error {
-	o = o.withDefaults()
-	o.Reporter = onlyProgress{o.Reporter}
-	s, err := beginWithoutKeys(operation, cluster, o)
-	if err != nil {
-		return err
-	}
-	defer finish(s, o)
-	unreachable := reach(ctx, s.Run)
-	if err := someReached(s.Run, unreachable); err != nil {
-		return withJournals(ctx, s.Run, err)
-	}
-	for i, h := range s.Hosts {
-		if unreachable[i] != nil {
-			s.LeaveOut(h, unreachable[i].Error())
-		}
-	}
-	if err := s.DoWithin(ctx, engine.EachHost("look", converge.Look)); err != nil {
-		return withJournals(ctx, s.Run, err)
-	}
-	return do(s)
-}
-
-// tidy removes temporary files from the hosts, also when the operator has declined or interrupted.
-func tidy(ctx context.Context, s *converge.State, do func(context.Context, *engine.Host) error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookTimeout)
-	defer cancel()
-	if err := s.On(s.Hosts, func(h *engine.Host) error { return do(ctx, h) }); err != nil {
-		s.Log.Info("cannot remove temporary files", "error", err)
-	}
-}
-
 // ListArchive returns the times that a continuous backup of the cluster can restore, oldest first.
 func ListArchive(ctx context.Context, cluster *inventory.Cluster, o Options, place archive.Place) (spans []archive.Span, err error) {
 	err = withArchiveOf(ctx, cluster, o, place, func(r archive.Reader) error {

@@ -66,7 +66,7 @@ func ExecRolling(ctx context.Context, cluster *inventory.Cluster, o Options, exe
 	if err := r.choose(); err != nil {
 		return err
 	}
-	err := r.all[0].Do(ctx, engine.Together("connect", r.connect), engine.Together("check", r.confirmPauses), engine.Together("run", r.run))
+	err := r.all[0].Do(ctx, engine.Once("connect", r.connect), engine.Once("check", r.confirmPauses), engine.Once("run", r.run))
 	if errors.Is(err, ErrDeclined) {
 		return ErrDeclined
 	}
@@ -89,29 +89,29 @@ type rolling struct {
 	unknown []string
 }
 
-// seat is a member on a machine.
-type seat struct {
+// hostMember is a member on a machine.
+type hostMember struct {
 	*converge.State
 	host *engine.Host
 }
 
-// seats returns the members that a machine has.
-func (r *rolling) seats(machine *engine.Host) (seats []seat) {
+// membersOn returns the members that a machine has.
+func (r *rolling) membersOn(machine *engine.Host) (membersOn []hostMember) {
 	for _, s := range r.all {
 		if c, found := s.Cluster.Controller(inventory.APIServer{Address: machine.Address, SSH: machine.SSH}); found {
 			for _, h := range slices.Concat(s.Hosts, s.Absent) {
 				if h.Name == c.Name {
-					seats = append(seats, seat{s, h})
+					membersOn = append(membersOn, hostMember{s, h})
 				}
 			}
 		}
 	}
-	return seats
+	return membersOn
 }
 
-func (r *rolling) seatsLeft() (seats []seat) {
+func (r *rolling) membersLeft() (seats []hostMember) {
 	for _, machine := range r.left {
-		seats = append(seats, r.seats(machine)...)
+		seats = append(seats, r.membersOn(machine)...)
 	}
 	return seats
 }
@@ -134,23 +134,23 @@ func (r *rolling) choose() error {
 			return fmt.Errorf("there is no host %q in cluster %s", name, r.all[0].Cluster.Name)
 		}
 		h := machines[at]
-		if seats := r.seats(h); len(seats) > 0 {
+		if seats := r.membersOn(h); len(seats) > 0 {
 			h = seats[0].host
 		}
 		if !slices.Contains(r.left, h) {
 			r.left = append(r.left, h)
 		}
 	}
-	seats := r.seatsLeft()
+	seats := r.membersLeft()
 	r.all = append(r.all[:1:1], slices.DeleteFunc(slices.Clone(r.all[1:]), func(sibling *converge.State) bool {
-		return !slices.ContainsFunc(seats, func(one seat) bool { return one.State == sibling })
+		return !slices.ContainsFunc(seats, func(one hostMember) bool { return one.State == sibling })
 	})...)
 	return nil
 }
 
 // connect locks and reads the hosts. It leaves out those that are away and are not to run the command.
 func (r *rolling) connect(ctx context.Context) error {
-	seats := r.seatsLeft()
+	seats := r.membersLeft()
 	for _, s := range r.all {
 		ca, client, err := s.PKI.OpenClient()
 		if err != nil {
@@ -161,7 +161,7 @@ func (r *rolling) connect(ctx context.Context) error {
 		errors.As(s.On(s.Hosts, func(h *engine.Host) error { return engine.Connect(ctx, h) }), &failed)
 		for _, e := range failed {
 			h := s.Only(func(h *engine.Host) bool { return h.Name == e.Host })[0]
-			if slices.Contains(seats, seat{s, h}) || len(failed) == len(s.Cluster.Hosts) {
+			if slices.Contains(seats, hostMember{s, h}) || len(failed) == len(s.Cluster.Hosts) {
 				return failed
 			}
 			s.LeaveOut(h, fmt.Sprintf("this host cannot be reached: %v", e.Err))
@@ -169,7 +169,7 @@ func (r *rolling) connect(ctx context.Context) error {
 		if err := s.Lock(ctx); err != nil {
 			return err
 		}
-		if err := s.On(s.Hosts, func(h *engine.Host) error { return converge.Glance(ctx, h) }); err != nil {
+		if err := s.On(s.Hosts, func(h *engine.Host) error { return converge.ReadFactsWithoutBinaries(ctx, h) }); err != nil {
 			return err
 		}
 	}
@@ -189,13 +189,13 @@ func (r *rolling) connect(ctx context.Context) error {
 
 func (r *rolling) confirmPauses(ctx context.Context) error {
 	const fragile = 2
-	seats := r.seatsLeft()
+	seats := r.membersLeft()
 	for _, s := range r.all {
-		if !slices.ContainsFunc(seats, func(one seat) bool { return one.State == s }) {
+		if !slices.ContainsFunc(seats, func(one hostMember) bool { return one.State == s }) {
 			continue
 		}
-		voters := len(s.ReadCluster(ctx, converge.ReadOptions{Looked: true, Undecided: true}).Voters)
-		if s.Findings = s.Seen.Findings; voters > fragile || r.how.ConfirmPause == nil {
+		voters := len(s.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, SkipDataSources: true}).Voters)
+		if s.Findings = s.Readings.Findings; voters > fragile || r.how.ConfirmPause == nil {
 			continue
 		}
 		if err := refuseOtherCluster(s); err != nil {
@@ -256,14 +256,14 @@ func (r *rolling) next(ctx context.Context) (*engine.Host, error) {
 		}
 	}
 	for _, s := range r.all {
-		c, err := s.Members.Converse()
+		c, err := s.Members.NewClients()
 		if err != nil {
 			return nil, err
 		}
 		views := c.AskAll(ctx).Views
 		c.Close()
 		for _, machine := range r.left {
-			for _, one := range r.seats(machine) {
+			for _, one := range r.membersOn(machine) {
 				switch v := views[one.host.Name]; {
 				case one.State != s:
 				case v.Leader == 0:
@@ -281,14 +281,14 @@ func (r *rolling) next(ctx context.Context) (*engine.Host, error) {
 
 // prepare returns when the clusters can do without a machine.
 func (r *rolling) prepare(ctx context.Context, machine *engine.Host) (kube.Working, error) {
-	seats := r.seats(machine)
+	seats := r.membersOn(machine)
 	for _, one := range seats {
-		one.Findings = one.ReadCluster(ctx, converge.ReadOptions{Fitness: true, Undecided: true}).Findings
+		one.Findings = one.ReadCluster(ctx, converge.ReadOptions{Fitness: true, SkipDataSources: true}).Findings
 		if err := refuseOtherCluster(one.State); err != nil {
 			return kube.Working{}, err
 		}
-		reboot := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Reboot, Names: []string{one.host.Name}}, one.Seen.Observation)
-		disconnect := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Disconnect}, one.Seen.Observation)
+		reboot := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Reboot, Names: []string{one.host.Name}}, one.Readings.Observation)
+		disconnect := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Disconnect}, one.Readings.Observation)
 		if err := one.Permit(ctx, reboot, disconnect); err != nil {
 			return kube.Working{}, err
 		}
@@ -309,11 +309,11 @@ func (r *rolling) prepare(ctx context.Context, machine *engine.Host) (kube.Worki
 }
 
 // beforeOutage guards the kube-apiservers of the main store, or else those of the first cluster.
-func (r *rolling) beforeOutage(ctx context.Context, machine *engine.Host, seats []seat) (kube.Working, error) {
+func (r *rolling) beforeOutage(ctx context.Context, machine *engine.Host, seats []hostMember) (kube.Working, error) {
 	state, outage := r.all[0], kube.Outage{Machine: machine.Name}
 	for _, one := range seats {
 		if one.State == r.all[0] || len(one.Cluster.Resources()) == 0 {
-			state, outage = one.State, kube.Outage{Machine: one.host.Name, Member: one.host.Name, Voters: len(one.Seen.Voters)}
+			state, outage = one.State, kube.Outage{Machine: one.host.Name, Member: one.host.Name, Voters: len(one.Readings.Voters)}
 		}
 	}
 	outage.Accept = func(refusal *diagnosis.Refusal) error { return state.Permit(ctx, refusal) }
@@ -345,8 +345,8 @@ func (r *rolling) refuseUnfinished(ctx context.Context) error {
 	return nil
 }
 
-func (s seat) prepareStop(ctx context.Context) error {
-	c, err := s.Members.Converse()
+func (s hostMember) prepareStop(ctx context.Context) error {
+	c, err := s.Members.NewClients()
 	if err != nil {
 		return err
 	}

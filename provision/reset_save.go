@@ -111,7 +111,7 @@ func (l *lastSave) canReadLater(ctx context.Context, h *engine.Host, size int64)
 
 // saveFromMember is for data that only a running member can read. No write follows the snapshot.
 func (l *lastSave) saveFromMember(ctx context.Context, place snapshot.Place, serving []*engine.Host) error {
-	c, err := l.Members.Converse()
+	c, err := l.Members.NewClients()
 	if err != nil {
 		return err
 	}

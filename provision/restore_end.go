@@ -28,7 +28,7 @@ func endRestore(ctx context.Context, s *converge.State) error {
 		return s.Only(func(h *engine.Host) bool { return len(h.Take(task)) > 0 })
 	}
 	if outdated := planned(plan.ForgetRestore); len(outdated) > 0 {
-		err := s.Do(ctx, engine.Together("tidy", func(ctx context.Context) error {
+		err := s.Do(ctx, engine.Once("tidy", func(ctx context.Context) error {
 			return s.On(outdated, func(h *engine.Host) error { return switchover.Forget(ctx, h) })
 		}))
 		if err != nil {
@@ -43,13 +43,13 @@ func endRestore(ctx context.Context, s *converge.State) error {
 	defer tidy(ctx, s, r.TidyTools)
 	var restarts ControlPlane
 	return s.Do(ctx,
-		engine.EachHost("look", converge.Look),
-		engine.Together("resume", r.Resume),
-		engine.Together("examine", r.FindPresent),
+		engine.EachHost("look", converge.ReadFacts),
+		engine.Once("resume", r.Resume),
+		engine.Once("examine", r.FindPresent),
 		dropCachesStep(r, new(kube.Service), &restarts),
-		engine.Together("save/replaced", r.SaveReplaced),
+		engine.Once("save/replaced", r.SaveReplaced),
 		engine.EachHost("tidy", r.Tidy),
-		engine.Together("final check", func(context.Context) error {
+		engine.Once("final check", func(context.Context) error {
 			for _, text := range restarts.Left {
 				s.Report(engine.Warning, kube.Step, "", text)
 			}
@@ -103,10 +103,10 @@ func AbortRestore(ctx context.Context, cluster *inventory.Cluster, o Options) (*
 	report := &AbortReport{}
 	err = s.Do(ctx,
 		engine.EachHostOr("connect", engine.Connect, func(_ context.Context, failed engine.Errors) error { return leaveOutSome(s, failed) }),
-		engine.Together("lock", s.Lock),
-		engine.EachHost("facts", converge.GatherFacts),
-		engine.Together("preflight", func(ctx context.Context) error {
-			if err := s.CheckHosts(s.ReadCluster(ctx, converge.ReadOptions{Looked: true, Undecided: true})); err != nil {
+		engine.Once("lock", s.Lock),
+		engine.EachHost("facts", converge.ReadFactsAndTimeDisk),
+		engine.Once("preflight", func(ctx context.Context) error {
+			if err := s.CheckHosts(s.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, SkipDataSources: true})); err != nil {
 				return err
 			}
 			return a.Find(ctx)
@@ -114,12 +114,12 @@ func AbortRestore(ctx context.Context, cluster *inventory.Cluster, o Options) (*
 	)
 	if report.Aborted = a.Found; err == nil && report.Aborted {
 		err = s.Do(ctx,
-			engine.Together("stop", a.StopNew),
-			engine.Together("note/abort", a.Note),
-			engine.Together("give back", a.GiveBack),
+			engine.Once("stop", a.StopNew),
+			engine.Once("note/abort", a.Note),
+			engine.Once("give back", a.GiveBack),
 			engine.EachHost("start", a.Start),
-			engine.Together("tidy", a.Forget),
-			engine.Together("ready", func(ctx context.Context) error { return awaitOld(ctx, a, report) }),
+			engine.Once("tidy", a.Forget),
+			engine.Once("ready", func(ctx context.Context) error { return awaitOld(ctx, a, report) }),
 		)
 	}
 	if err != nil {
@@ -175,7 +175,7 @@ func awaitOld(ctx context.Context, a *restore.Abort, report *AbortReport) error 
 
 // liftSeal allows the writes that a recovery has blocked.
 func liftSeal(ctx context.Context, s *converge.State) error {
-	c, err := s.Members.Converse()
+	c, err := s.Members.NewClients()
 	if err != nil {
 		return err
 	}

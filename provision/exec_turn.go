@@ -151,7 +151,7 @@ func (t *turn) awaitReturn(ctx context.Context) error {
 // connections returns the machine as each cluster knows it.
 func (t *turn) connections() []*engine.Host {
 	hosts := []*engine.Host{t.machine}
-	for _, one := range t.seats(t.machine) {
+	for _, one := range t.membersOn(t.machine) {
 		if one.host != t.machine {
 			hosts = append(hosts, one.host)
 		}
@@ -240,13 +240,13 @@ func (t *turn) idle(ctx context.Context) error {
 
 // serves returns nil when the members of the machine have caught up, and the kube-apiservers are ready.
 func (t *turn) serves(ctx context.Context) error {
-	for _, one := range t.seats(t.machine) {
+	for _, one := range t.membersOn(t.machine) {
 		if err := one.Lock(ctx); errors.Is(err, engine.ErrLocked) { // the host may not have noticed the end of the lost connection
 			return waiting{"the host is locked", err}
 		} else if err != nil {
 			return err
 		}
-		err := converge.Glance(ctx, one.host)
+		err := converge.ReadFactsWithoutBinaries(ctx, one.host)
 		if err == nil {
 			err = one.Members.Ready.Await(ctx, one.host)
 		}

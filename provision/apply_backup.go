@@ -17,7 +17,7 @@ import (
 // is read only if a unit that names the location changes. The replacement of a member never waits for that.
 func checkBackupOwner(ctx context.Context, s *converge.State, seen *collector.Result) error {
 	to := datasource.BackupPlace(s.Cluster).URL
-	if to == "" || s.SparesPlace() || len(s.Replaces) > 0 || !slices.ContainsFunc(s.Hosts, changesBackupWriter) {
+	if to == "" || s.BackupBelongsToOriginal() || len(s.Replaces) > 0 || !slices.ContainsFunc(s.Hosts, changesBackupWriter) {
 		return nil
 	}
 	spans := seen.Spans()

@@ -4,9 +4,13 @@ import (
 	"context"
 
 	"muster/pki"
+	"muster/provision/internal/step/kube"
 	"muster/provision/internal/workstation/kubekeys"
 	"muster/provision/inventory"
 )
+
+// KubeadmEndpoints returns the URLs for etcd.external in kubeadm's ClusterConfiguration.
+func KubeadmEndpoints(cluster *inventory.Cluster) []string { return kube.Endpoints(cluster) }
 
 // EncryptionFile is the name of the EncryptionConfiguration among the files of SavedKeys.
 const EncryptionFile = kubekeys.Encryption

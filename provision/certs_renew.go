@@ -26,7 +26,7 @@ import (
 func RenewCertificates(ctx context.Context, cluster *inventory.Cluster, o Options, which Renewal) (*CertificateReport, error) {
 	o = o.withDefaults()
 	o.Quick = o.Quick || !o.Unattended // a person would wait minutes for the hashes of etcd
-	watch := &lookout{cluster: cluster, o: o, begun: time.Now()}
+	watch := &dailyJob{cluster: cluster, o: o, begun: time.Now()}
 	report, err := runRenewal(ctx, cluster, o, which, watch)
 	if ctx.Err() != nil {
 		return report, err
@@ -55,7 +55,7 @@ var errNotHealthy = hint.Add(errors.New("no certificate is due, but a member is 
 	"do what the first problem says; muster status shows the present state")
 
 // runRenewal is the part between the hooks. It takes the first look with its own connections, because a login may need a person.
-func runRenewal(ctx context.Context, cluster *inventory.Cluster, o Options, which Renewal, watch *lookout) (*CertificateReport, error) {
+func runRenewal(ctx context.Context, cluster *inventory.Cluster, o Options, which Renewal, watch *dailyJob) (*CertificateReport, error) {
 	begun := time.Now()
 	s, err := begin("certs renew", cluster, o)
 	if err != nil {
@@ -66,7 +66,7 @@ func runRenewal(ctx context.Context, cluster *inventory.Cluster, o Options, whic
 	var unreachable []error
 	due := which.All
 	if !due {
-		err = r.Do(ctx, engine.Together("look", func(ctx context.Context) error {
+		err = r.Do(ctx, engine.Once("look", func(ctx context.Context) error {
 			unreachable = glance(ctx, s)
 			look := rotation.Rotation{State: s, KeepNames: true, Due: &due}
 			return look.RenewCertificates(which.dueIn(cluster))(ctx)
@@ -87,7 +87,7 @@ func runRenewal(ctx context.Context, cluster *inventory.Cluster, o Options, whic
 		return nil, err
 	}
 	if watch != nil {
-		err = r.Do(ctx, engine.Together("status", func(ctx context.Context) error {
+		err = r.Do(ctx, engine.Once("status", func(ctx context.Context) error {
 			return firstLook(ctx, s, watch, unreachable, due)
 		}))
 	}
@@ -99,7 +99,7 @@ func glance(ctx context.Context, s *converge.State) []error {
 	failed := reach(ctx, s.Run)
 	_ = s.On(s.Hosts, func(h *engine.Host) error { // the errors are in failed
 		if i := slices.Index(s.Hosts, h); failed[i] == nil {
-			failed[i] = converge.Glance(ctx, h)
+			failed[i] = converge.ReadFactsWithoutBinaries(ctx, h)
 		}
 		return nil
 	})
@@ -107,7 +107,7 @@ func glance(ctx context.Context, s *converge.State) []error {
 }
 
 // firstLook stands in for the verification if nothing was renewed. Like that, it gives the members time to become healthy.
-func firstLook(ctx context.Context, s *converge.State, watch *lookout, unreachable []error, renewed bool) error {
+func firstLook(ctx context.Context, s *converge.State, watch *dailyJob, unreachable []error, renewed bool) error {
 	var err error
 	if len(s.Absent) > 0 { // a status needs all hosts
 		err = watch.lookAgain(ctx)
@@ -127,10 +127,10 @@ func renew(ctx context.Context, r *rotation.Rotation, which Renewal) error {
 	var kubernetes kube.Service
 	_, deliver := apiServerSteps(r.State)
 	steps := append(renewalSteps(r),
-		engine.Together("certificates", noting(r.State, &kubernetes, r.RenewCertificates(which.dueIn(r.Cluster)))),
-		engine.Together("take up", r.RollCertificates),
-		engine.Together("ready", r.Members.AwaitReady),
-		engine.Together("verify", r.Verify))
+		engine.Once("certificates", noting(r.State, &kubernetes, r.RenewCertificates(which.dueIn(r.Cluster)))),
+		engine.Once("take up", r.RollCertificates),
+		engine.Once("ready", r.Members.AwaitReady),
+		engine.Once("verify", r.Verify))
 	if err := r.Do(ctx, append(steps, deliver...)...); err != nil {
 		return err
 	}
@@ -138,7 +138,7 @@ func renew(ctx context.Context, r *rotation.Rotation, which Renewal) error {
 		noteShared(r.State)
 	}
 	presentNewCertificate(ctx, r.State)
-	r.RememberKubernetes(r.Seen)
+	r.RememberKubernetes(r.Readings)
 	if err := stillWorks(ctx, r.State, kubernetes); err != nil {
 		return err
 	}

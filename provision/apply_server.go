@@ -22,7 +22,7 @@ func changeIsInterrupted(s *converge.State) bool {
 // The revision goes on where it was, because no write is given up.
 func changeServer(ctx context.Context, o Options, s *converge.State) error {
 	if s.Plan != nil {
-		if err := s.Do(ctx, engine.Together("distribute", s.Programs.DistributePlanned(s.Run))); err != nil {
+		if err := s.Do(ctx, engine.Once("distribute", s.Programs.DistributePlanned(s.Run))); err != nil {
 			return withJournals(ctx, s.Run, err)
 		}
 	}

@@ -18,8 +18,8 @@ import (
 type Evidence struct {
 	Now          time.Time
 	Setup        Setup
-	Hosts        []OfHost
-	Callers      []OfCaller                  `json:",omitzero"`
+	Hosts        []HostReadings
+	Callers      []APIServerReadings         `json:",omitzero"`
 	Certificates Reading[Certificates]       `json:",omitzero"`
 	Copies       Reading[[]pki.Copy]         `json:",omitzero"`
 	Ledger       Reading[workstation.Ledger] `json:",omitzero"`
@@ -61,8 +61,8 @@ type Setup struct {
 	Exposure  pki.Exposure `json:",omitzero"`
 }
 
-// OfHost are the readings of one host and its member.
-type OfHost struct {
+// HostReadings are the readings of one host and its member.
+type HostReadings struct {
 	Name, DataDir, PeerURL, ClientURL string
 	Facts                             Reading[diagnosis.Host] `json:",omitzero"`
 	// Clone is the client URL at which the member of this host runs on another machine.
@@ -114,7 +114,7 @@ func (e Evidence) Result() *Result {
 }
 
 // Of returns the readings of a host. A nil Result has none.
-func (r *Result) Of(host string) OfHost {
+func (r *Result) Of(host string) HostReadings {
 	if r != nil {
 		for _, h := range r.Evidence.Hosts {
 			if h.Name == host {
@@ -122,7 +122,7 @@ func (r *Result) Of(host string) OfHost {
 			}
 		}
 	}
-	return OfHost{}
+	return HostReadings{}
 }
 
 // Spans returns what the continuous backup can restore, as far as it was read.

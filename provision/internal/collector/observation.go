@@ -97,7 +97,7 @@ func (r *Result) listGaps() {
 	}
 }
 
-func (e Evidence) host(of OfHost) diagnosis.Host {
+func (e Evidence) host(of HostReadings) diagnosis.Host {
 	h := of.Facts.Value
 	h.Name, h.DataDir, h.PeerURL, h.ClientURL, h.Member = of.Name, of.DataDir, of.PeerURL, of.ClientURL, e.member(of)
 	if of.Facts.State != Present {
@@ -116,11 +116,11 @@ func (e Evidence) host(of OfHost) diagnosis.Host {
 	return h
 }
 
-func (h *OfHost) serves() bool {
+func (h *HostReadings) serves() bool {
 	return h.Member.Value.Led() && !h.Member.Value.View.Learner || h.Ready.Value
 }
 
-func (e Evidence) member(h OfHost) diagnosis.Member {
+func (e Evidence) member(h HostReadings) diagnosis.Member {
 	answer, told, metrics := h.Member.Value, h.History.Value, h.Metrics.Value
 	m := diagnosis.Member{
 		Serves: h.serves(), Untrusted: h.Untrusted, Problem: cmp.Or(answer.Stuck, h.Member.Error), GrowthLimits: metrics.GrowthLimits,

@@ -23,8 +23,8 @@ const StatusStep = "status"
 // that is caught in another stage of its crash each time would never be reported.
 const mostLooks = 3
 
-// lookout tells a job what status reports.
-type lookout struct {
+// dailyJob tells a job what status reports.
+type dailyJob struct {
 	cluster *inventory.Cluster
 	o       Options
 	begun   time.Time
@@ -36,7 +36,7 @@ type lookout struct {
 	looks   int
 }
 
-func (l *lookout) look(ctx context.Context, s *converge.State, unreachable []error) error {
+func (l *dailyJob) look(ctx context.Context, s *converge.State, unreachable []error) error {
 	status, seen, err := examine(ctx, s, l.o, unreachable)
 	if err != nil {
 		return err
@@ -48,7 +48,7 @@ func (l *lookout) look(ctx context.Context, s *converge.State, unreachable []err
 }
 
 // lookAgain makes new connections, because a host may have rebooted.
-func (l *lookout) lookAgain(ctx context.Context) error {
+func (l *dailyJob) lookAgain(ctx context.Context) error {
 	o := l.o
 	o.Reporter = nobody{}
 	s, err := begin("status", l.cluster, o)
@@ -60,7 +60,7 @@ func (l *lookout) lookAgain(ctx context.Context) error {
 }
 
 // findings leaves the exports to reportDirectory.
-func (l *lookout) findings() diagnosis.Findings {
+func (l *dailyJob) findings() diagnosis.Findings {
 	if l.seen == nil {
 		return nil
 	}
@@ -69,13 +69,13 @@ func (l *lookout) findings() diagnosis.Findings {
 	})
 }
 
-func (l *lookout) isNew(f diagnosis.Finding) bool {
+func (l *dailyJob) isNew(f diagnosis.Finding) bool {
 	_, known := l.earlier.With(f.Code).About(f.Where)
 	return !known
 }
 
 // confirm looks again until each finding was seen twice. The pause is the time that members get to become ready.
-func (l *lookout) confirm(ctx context.Context) error {
+func (l *dailyJob) confirm(ctx context.Context) error {
 	for l.looks < mostLooks && slices.ContainsFunc(l.findings(), l.isNew) {
 		if err := clock.Pause(ctx, l.o.readyTimeout(l.cluster)); err != nil {
 			return err
@@ -88,7 +88,7 @@ func (l *lookout) confirm(ctx context.Context) error {
 }
 
 // lasting returns the findings of a single look, or those that several looks have confirmed.
-func (l *lookout) lasting() diagnosis.Findings {
+func (l *dailyJob) lasting() diagnosis.Findings {
 	if l.looks == 1 {
 		return l.findings()
 	}
@@ -96,20 +96,20 @@ func (l *lookout) lasting() diagnosis.Findings {
 }
 
 // lacksMember reports whether a renewal could not be verified, or would leave out a machine.
-func (l *lookout) lacksMember() bool {
+func (l *dailyJob) lacksMember() bool {
 	unhealthy := slices.ContainsFunc(l.status.Members, func(m MemberStatus) bool { return !m.Healthy })
 	unread := slices.ContainsFunc(l.seen.Gaps, func(g diagnosis.Gap) bool { return g.Topic == diagnosis.KubeAPIServer })
 	return (unhealthy || unread) && len(l.lasting()) > 0
 }
 
-func (l *lookout) warn(step, where, text string, isProblem bool) {
+func (l *dailyJob) warn(step, where, text string, isProblem bool) {
 	if where == diagnosis.Cluster {
 		where = ""
 	}
 	l.o.Reporter.Report(engine.Event{Time: time.Now(), Kind: engine.Warning, Step: step, Host: where, Text: text, Problem: isProblem})
 }
 
-func (l *lookout) report(found diagnosis.Findings) {
+func (l *dailyJob) report(found diagnosis.Findings) {
 	for _, f := range found {
 		step := StatusStep
 		if f.Code.Has(diagnosis.FailsJob) {
@@ -120,12 +120,12 @@ func (l *lookout) report(found diagnosis.Findings) {
 }
 
 // problems returns the lasting findings that are no warnings.
-func (l *lookout) problems() diagnosis.Findings {
+func (l *dailyJob) problems() diagnosis.Findings {
 	return slices.DeleteFunc(l.lasting(), func(f diagnosis.Finding) bool { return f.Warning })
 }
 
 // reportFindings begins with the first line of status if there is a problem.
-func (l *lookout) reportFindings() {
+func (l *dailyJob) reportFindings() {
 	problems := l.problems()
 	if len(problems) > 0 {
 		l.warn(StatusStep, diagnosis.Cluster, l.status.Verdict.Text, true)
@@ -136,7 +136,7 @@ func (l *lookout) reportFindings() {
 
 // reportDirectory names a CA that ends before the next leaves would, and the exports that are due. It
 // comes after the hooks, which may have written those again.
-func (l *lookout) reportDirectory() error {
+func (l *dailyJob) reportDirectory() error {
 	store := Certificates(l.cluster, l.o)
 	in, err := store.Inspect(desired.Certificates(l.cluster))
 	if err != nil {

@@ -22,7 +22,7 @@ func TestJobPrintsEveryKindOfFinding(t *testing.T) {
 		for _, ignored := range [][]string{nil, {string(kind.Code)}} {
 			var mail string
 			f := diagnosis.Finding{Where: "a", Code: kind.Code, What: "cause", Remedy: "fix", Warning: true}
-			watch := lookout{
+			watch := dailyJob{
 				cluster: &inventory.Cluster{IgnoreWarnings: ignored}, seen: &collector.Result{Findings: diagnosis.Findings{f}},
 				earlier: diagnosis.Findings{f}, looks: 2, o: Options{Reporter: reportFunc(func(e engine.Event) { mail += e.Host + ": " + e.Text })},
 			}
@@ -45,7 +45,7 @@ func TestJobForgetsAMemberThatIsBack(t *testing.T) {
 	if out, status := h.host.Console(t.Context(), "systemctl stop musterd"); status != 0 {
 		t.Fatal(out)
 	}
-	watch := &lookout{cluster: cluster, o: h.opts}
+	watch := &dailyJob{cluster: cluster, o: h.opts}
 	watch.o.ReadyTimeout = time.Millisecond
 	h.must(watch.lookAgain(t.Context()))
 	apply()

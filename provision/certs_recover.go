@@ -132,7 +132,7 @@ func hasLeafOf(files map[string][]byte, ca *x509.Certificate) bool {
 // machine with a kube-apiserver; those that cannot be reached are warned about.
 func deliveredClient(ctx context.Context, r *engine.Run, files []map[string][]byte) (pair pki.Pair) {
 	for _, a := range r.APIServers {
-		if a.OnlyCalls {
+		if a.CertificatesManagedElsewhere {
 			continue
 		}
 		err := apiserver.Look(ctx, a)

@@ -41,7 +41,7 @@ func FindEtcd(ctx context.Context, hosts *inventory.Cluster, o Options, server s
 	}
 	defer finish(s, o)
 	a := &adoption.Adoption{State: s}
-	missing := engine.Together("find", func(context.Context) error {
+	missing := engine.Once("find", func(context.Context) error {
 		problems, err := preflight.Examiner{Run: s.Run, Store: s.PKI}.Examine(s.Hosts, preflight.Privilege, preflight.AsRoot(func(e *preflight.Exam) error {
 			if a.Old(e.Name) == nil {
 				e.Problem(oldetcd.ErrNothing.Error(), "start it, as root or with a unit of the system, and name only hosts on which etcd is installed")
@@ -55,7 +55,7 @@ func FindEtcd(ctx context.Context, hosts *inventory.Cluster, o Options, server s
 	})
 	// The facts have the addresses of the host.
 	if err := s.Do(ctx, engine.EachHost("connect", engine.Connect), engine.EachHost("look", a.Look), missing,
-		engine.EachHost("facts", converge.Glance)); err != nil {
+		engine.EachHost("facts", converge.ReadFactsWithoutBinaries)); err != nil {
 		return nil, withJournals(ctx, s.Run, err)
 	}
 	byOthers := func(h inventory.Host) bool { return a.Old(h.Name).Installer != oldetcd.Kubeadm }
@@ -226,7 +226,7 @@ func CheckAdoption(ctx context.Context, cluster *inventory.Cluster, o Options) (
 // CheckAdoptionWith is CheckAdoption for the options that Adopt will get.
 func CheckAdoptionWith(ctx context.Context, cluster *inventory.Cluster, o Options, how AdoptOptions) (*adoption.Takeover, error) {
 	a := how.adoption()
-	if err := inspectOld(ctx, cluster, o, a, engine.Together("examine", a.Examine), engine.Together("plan", a.PlanKubeadm(false))); err != nil {
+	if err := inspectOld(ctx, cluster, o, a, engine.Once("examine", a.Examine), engine.Once("plan", a.PlanKubeadm(false))); err != nil {
 		return nil, err
 	}
 	t := a.Describe()
@@ -243,10 +243,10 @@ func RehearseAdoption(ctx context.Context, cluster *inventory.Cluster, o Options
 func RehearseAdoptionWith(ctx context.Context, cluster *inventory.Cluster, o Options, how AdoptOptions) (result *adoption.Rehearsal, err error) {
 	a := how.adoption()
 	err = inspectOld(ctx, cluster, o, a,
-		engine.Together("check/adoption", a.CheckRehearsal),
-		engine.Together("examine", a.Preflight),
-		engine.Together("plan", a.PlanKubeadm(false)),
-		engine.Together("rehearsal", func(ctx context.Context) (err error) {
+		engine.Once("check/adoption", a.CheckRehearsal),
+		engine.Once("examine", a.Preflight),
+		engine.Once("plan", a.PlanKubeadm(false)),
+		engine.Once("rehearsal", func(ctx context.Context) (err error) {
 			result, err = a.RehearseLocally(ctx)
 			return err
 		}),
@@ -263,9 +263,9 @@ func inspectOld(ctx context.Context, cluster *inventory.Cluster, o Options, a *a
 	defer finish(a.State, o)
 	err = a.Do(ctx, append([]engine.Step{
 		engine.EachHost("connect", engine.Connect),
-		engine.EachHost("facts", converge.Look),
+		engine.EachHost("facts", converge.ReadFacts),
 		engine.EachHost("look", a.Look),
-		engine.Together("survey", a.Survey),
+		engine.Once("survey", a.Survey),
 	}, steps...)...)
 	var wrong *preflight.Error
 	if errors.As(err, &wrong) {

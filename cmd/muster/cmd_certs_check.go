@@ -1,0 +1,124 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/jedib0t/go-pretty/v6/text"
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/internal/certificates"
+	"muster/provision"
+)
+
+func newCertsCheckCommand(c certs) *cobra.Command {
+	return &cobra.Command{
+		Use:     "check",
+		Short:   "check every certificate on this workstation, on the hosts and in use",
+		Example: "  muster certs check",
+		Long: `check inspects every certificate on this workstation, in the files of the hosts,
+and as served on every port of every member. It prints the subject, the issuer,
+the expiry date and all problems. It changes nothing. The exit code is 1 if there
+is a problem.`,
+		Args: noArguments,
+		RunE: func(cmd *cobra.Command, _ []string) error { return c.check(cmd.Context()) },
+	}
+}
+
+func (c certs) check(ctx context.Context) error {
+	cluster, err := c.loadInventory()
+	if err != nil {
+		return err
+	}
+	check, err := provision.CheckCertificates(ctx, cluster, c.options(ctx, operationFlags{}, nil))
+	if err != nil {
+		return err
+	}
+	if err := c.print.Document(check, func(w io.Writer) { printCertificates(w, check) }); err != nil {
+		return err
+	}
+	if !check.OK {
+		return errCertificates
+	}
+	return nil
+}
+
+// printCertificates prints a line for each certificate with its locations, and the problems
+// below.
+func printCertificates(w io.Writer, check *provision.CertificateCheck) {
+	fmt.Fprintf(w, "cluster %s, the CA key is %s\n\n", check.Cluster, caKeyText(check.CAKey))
+	t := newTable("ROLE", "HOST", "SERIAL", "SUBJECT", "ISSUER", "EXPIRES", "DAYS", "WHERE", "STATE", "NAMES")
+	t.SetColumnConfigs([]table.ColumnConfig{{Name: "DAYS", Align: text.AlignRight, AlignHeader: text.AlignRight}})
+	for _, group := range certificates.Grouped(check.Certificates) {
+		first := group[0]
+		expires, days := "-", "-"
+		if !first.NotAfter.IsZero() {
+			expires, days = first.NotAfter.Format(time.DateOnly), fmt.Sprint(first.DaysLeft)
+		}
+		state := "ok"
+		if slices.ContainsFunc(group, func(one provision.FoundCertificate) bool { return len(one.Problems) > 0 }) {
+			state = "see below"
+		}
+		t.AppendRow(table.Row{string(first.Role), orDash(first.Host), orDash(fmt.Sprintf("%.8s", first.Serial)), orDash(first.Subject), orDash(first.Issuer), expires, days, places(group), state, orDash(strings.Join(first.SANs, " "))})
+	}
+	printTable(w, t)
+	for _, one := range check.Certificates {
+		for _, p := range one.Problems {
+			fmt.Fprintf(w, "%s: %s\n", where(one), p)
+		}
+	}
+	for _, p := range check.Problems {
+		fmt.Fprintln(w, p)
+	}
+}
+
+// caKeyText returns the text for a value of CertificateCheck.CAKey, which is the
+// same in JSON output.
+func caKeyText(state string) string {
+	switch state {
+	case "in clear":
+		return "not encrypted"
+	case "external":
+		return "not managed by muster"
+	}
+	return state
+}
+
+// places summarizes the locations of one certificate.
+func places(group []provision.FoundCertificate) string {
+	var names []string
+	hosts := map[string]bool{}
+	served := false
+	for _, c := range group {
+		switch c.Place {
+		case provision.PlaceWorkstation:
+			names = append(names, "workstation")
+		case provision.PlaceHost:
+			hosts[c.On] = true
+		case provision.PlaceServed:
+			served = true
+		}
+	}
+	if len(hosts) > 0 {
+		names = append(names, count(len(hosts), "host"))
+	}
+	if served {
+		names = append(names, "in use")
+	}
+	return strings.Join(names, ", ")
+}
+
+func where(c provision.FoundCertificate) string {
+	switch c.Place {
+	case provision.PlaceHost:
+		return c.On + ": " + c.Path
+	case provision.PlaceServed:
+		return c.On + ": served on " + c.Endpoint
+	}
+	return c.Path
+}

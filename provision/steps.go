@@ -1,0 +1,120 @@
+package provision
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"muster/pki"
+	"muster/provision/hint"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/collector"
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/step/apiserver"
+	"muster/provision/internal/step/datasource"
+	"muster/provision/internal/step/install"
+	"muster/provision/internal/step/kube"
+)
+
+// installSteps give the hosts all that a member needs but its unit, for apply, restore and adopt. The
+// steps in between need the programs, and come before a host gets the certificates and its record.
+func installSteps(s *converge.State, between ...engine.Step) []engine.Step {
+	return slices.Concat([]engine.Step{
+		engine.Once("distribute", s.Programs.DistributePlanned(s.Run)),
+		engine.EachHost("account", install.CreateSharedAccount(s.Run)),
+		engine.EachHost("directories", install.Directories),
+		engine.EachHost("programs", converge.ExceptRolling(s.Programs.Install)),
+	}, between, []engine.Step{engine.EachHost("files", s.InstallBeforeRoll)})
+}
+
+// connectStep connects to the hosts, and leaves out a minority that cannot be reached.
+func connectStep(s *converge.State) engine.Step {
+	if len(s.Replaces) > 0 {
+		return engine.Once("connect", s.ConnectPresent)
+	}
+	return engine.EachHostOr("connect", engine.Connect, s.WithoutFailed)
+}
+
+// readSteps read the hosts and the machines with a kube-apiserver, and leave out a minority that cannot be read.
+func readSteps(s *converge.State, name string, look func(context.Context, *engine.Host) error) []engine.Step {
+	steps := []engine.Step{engine.EachHostOr(name, look, s.WithoutFailed)}
+	if len(s.Cluster.Callers()) > 0 {
+		steps = append(steps, engine.Once("look at kube-apiservers", s.LookAtAPIServers))
+	}
+	return steps
+}
+
+// apiServerSteps are those that look at the machines with a kube-apiserver, and
+// those that bring them what they need of a cluster that has been verified.
+func apiServerSteps(s *converge.State) (look, deliver []engine.Step) {
+	if len(s.Cluster.Callers()) == 0 {
+		return nil, nil
+	}
+	return []engine.Step{engine.Once("look at kube-apiservers", apiserver.LookAll(s.Run))}, []engine.Step{
+		engine.Once("deliver", apiserver.Deliver(s.Run, s.PKI)),
+		engine.Once("reach", apiserver.Verify(s.Run, func() pki.Bundle { return s.Bundle })),
+	}
+}
+
+// controlPlaneSteps has no step if the inventory knows no control plane.
+func controlPlaneSteps(s *converge.State, do func(context.Context) error) []engine.Step {
+	if len(kube.Machines(s.Run)) == 0 {
+		return nil
+	}
+	return []engine.Step{engine.Once(kube.Step, do)}
+}
+
+// lockSteps begin an operation that rebuilds the cluster on every host.
+func lockSteps(s *converge.State) []engine.Step {
+	return []engine.Step{engine.EachHost("connect", connectAll), engine.Once("lock", s.Lock)}
+}
+
+// connectAll is engine.Connect for an operation that rebuilds the cluster on every host.
+func connectAll(ctx context.Context, h *engine.Host) error {
+	err := engine.Connect(ctx, h)
+	if err == nil {
+		return nil
+	}
+	lost := "if this machine is lost, enter a new one in the inventory, or remove it from there"
+	if fix := hint.Of(err); fix != "" {
+		lost = fix + "; " + lost
+	}
+	return hint.Add(err, lost)
+}
+
+// backupSteps come last, so that an outage of the store delays no change of the cluster. A
+// replacement or a restore has succeeded even without the backup, and only warns.
+func backupSteps(s *converge.State) []engine.Step {
+	if ArchivePlace(s.Cluster).URL == "" {
+		return nil
+	}
+	name, verify := "continuous backup", datasource.VerifyBackup
+	if s.Cluster.SendsSnapshots() {
+		name, verify = "backup location", datasource.VerifySending
+	}
+	return []engine.Step{engine.Once(name, func(ctx context.Context) error {
+		if s.BackupBelongsToOriginal() {
+			return nil
+		}
+		leads := func(h *engine.Host) bool { v := s.Roster.Views[h.Name]; return v.Leader == v.MemberID }
+		if !s.Cluster.SendsSnapshots() && !slices.ContainsFunc(s.Hosts, leads) {
+			s.Report(engine.Warning, name, "", "the continuous backup was not checked: the leader, which writes it, is on a host that is left out")
+			return nil
+		}
+		err := verify(ctx, s.Sources())
+		switch {
+		case ctx.Err() != nil:
+		case err == nil:
+			for _, f := range diagnosis.OfBackupDirs(collector.ReadBackupDirs(ctx, collector.TargetOf(s.Run))) {
+				s.Report(engine.Warning, name, f.Where, strings.TrimSuffix(f.What+"; "+f.Remedy, "; "))
+			}
+		case diagnosis.Verb(s.Operation) != diagnosis.Apply:
+			s.Report(engine.Warning, name, "", err.Error()+"; the cluster has no current backup until that is repaired, and muster doctor names the fix")
+			return nil
+		default:
+			s.RememberVerified(ctx) // the cluster exists, although the run fails
+		}
+		return err
+	})}
+}
