@@ -37,7 +37,7 @@ jobs:
             .cache/api*
             .cache/golangci-lint-*
             .cache/released-*
-          key: ${{ matrix.name }}-${{ hashFiles('**/go.sum', 'Makefile') }}
+          key: ${{ matrix.name }}-${{ hashFiles('**/go.sum', 'Makefile', '.ci/*.mk') }}
           restore-keys: ${{ matrix.name }}-
       - if: matrix.name == 'lab' || matrix.name == 'readme'
         run: sudo apt-get install -y debian-archive-keyring

@@ -39,7 +39,7 @@ func TestNoReleaseIsLeftOut(t *testing.T) {
 		t.Errorf("TestRollingUpgrade lacks a release between %s and %s", lastVersion, report.Release())
 	}
 	mustHave("docs/upgrading.md", fmt.Sprintf("| %s | %.7s |", lastVersion, lastCommit))
-	mustHave("Makefile", "RELEASED := "+lastCommit)
+	mustHave(".ci/tools.mk", "RELEASED := "+lastCommit)
 	if _, err := os.Stat(filepath.Join("../formats/testdata", lastCommit[:7])); err != nil {
 		t.Error(err)
 	}

@@ -67,13 +67,12 @@ func targets(text string) []string {
 }
 
 func TestLongTargetsHaveSamplesAndRows(t *testing.T) {
-	_, rest, _ := strings.Cut(ofCheckout(t, "Makefile"), "\n# Long tests")
-	long, _, _ := strings.Cut(rest, "\n# Measurements")
+	long := ofCheckout(t, ".ci/long.mk")
 	if diff := cmp.Diff(targets(long), targets(ofCheckout(t, ".ci/samples"))); diff != "" {
-		t.Errorf("-long targets of the Makefile, +parts in .ci/samples:\n%s", diff)
+		t.Errorf("-targets in .ci/long.mk, +parts in .ci/samples:\n%s", diff)
 	}
 	manual := ofCheckout(t, "docs/development/testing.md")
-	for _, target := range targets(rest) {
+	for _, target := range targets(long + ofCheckout(t, ".ci/bench.mk")) {
 		if !strings.Contains(manual, "| `"+target+"` |") {
 			t.Errorf("docs/development/testing.md has no row for %s", target)
 		}
