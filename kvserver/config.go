@@ -121,6 +121,8 @@ type Config struct {
 	CompareMembers bool
 	// CompressRaftLog compresses the entries of the raft log, on disk and between the members that have it.
 	CompressRaftLog bool
+	// CompactNearQuota compacts the older half of the history when the quota is almost full and no client compacts.
+	CompactNearQuota bool
 	// LimitGrowth refuses the growth of a resource that is about to fill the quota.
 	LimitGrowth bool
 	// ResponseBudgetBytes is the memory for large responses, above which large reads wait;
@@ -188,7 +190,7 @@ type Archive struct {
 
 const defaultProgressInterval = 10 * time.Minute
 
-// Default returns etcd's defaults.
+// Default returns etcd's defaults, with CompareMembers.
 func Default() Config {
 	return Config{
 		Name:                       "default",
@@ -198,6 +200,7 @@ func Default() Config {
 		InitialAdvertisePeerURLs:   []string{"http://localhost:2380"},
 		InitialClusterToken:        "etcd-cluster",
 		InitialClusterState:        "new",
+		CompareMembers:             true,
 		Discovery:                  discovery.Default(),
 		TLSMinVersion:              "TLS1.2",
 		SelfSignedCertValidity:     1,

@@ -12,34 +12,10 @@ import (
 
 	"muster/kvserver/internal/api/etcdapi"
 	"muster/kvserver/internal/base/periodic"
-	"muster/kvserver/internal/maintenance/compaction"
 	"muster/kvserver/internal/maintenance/corruptcheck"
 	"muster/kvserver/internal/store/v2tree"
 	"muster/kvserver/internal/store/v2tree/v2pb"
 )
-
-// compactAutomatically runs the automatic compaction.
-func (s *Server) compactAutomatically(ctx context.Context) error {
-	retention, err := s.config.retention()
-	if err != nil {
-		return err
-	}
-	config := compaction.Config{
-		Retention: retention,
-		Revision:  s.replica.Machine().Revision,
-		Leading:   s.leads,
-		Compact: func(ctx context.Context, rev int64) error {
-			return s.propose(ctx, &pb.InternalRaftRequest{Compaction: &pb.CompactionRequest{Revision: rev}})
-		},
-		Clock: clockwork.NewRealClock(), Logger: s.config.Logger,
-	}
-	s.serve("automatic compaction", func() error { compaction.Run(ctx, config); return nil })
-	return nil
-}
-
-func (c *Config) retention() (compaction.Retention, error) {
-	return compaction.ParseRetention(c.AutoCompactionMode, c.AutoCompactionRetention)
-}
 
 // recoverFromNoSpace starts to disarm NOSPACE automatically, and returns the proposer that lets
 // kube-apiserver compact under the alarm. Without AutoDisarmNoSpace it only returns nil.

@@ -47,6 +47,9 @@ type Copy struct {
 	Due bool `json:",omitzero"`
 	// OldCA reports that another CA signs now, or that the copy lacks a CA of the directory.
 	OldCA bool `json:",omitzero"`
+	// OpensData reports the key with full access that muster monitoring has written up to release 0.10.0.
+	// Such a copy is listed until it has expired or its CA is dropped, and is never due.
+	OpensData bool `json:",omitzero"`
 	// Trace is the file to delete if nothing uses the copy any more.
 	Trace string
 }
@@ -62,6 +65,8 @@ type copyRecord struct {
 	cert *x509.Certificate
 	// cas is empty if they are unknown.
 	cas []*x509.Certificate
+	// ofCertsExport reports that another command than muster monitoring is known to have written it.
+	ofCertsExport bool
 	// here reports that cert and cas are from Dir.
 	here bool
 }
@@ -104,7 +109,7 @@ func (s *Store) noteCopy(d directory, l leaf, certs []byte, to Destination) erro
 	}
 	all, err := s.records(d)
 	for _, r := range all {
-		if err == nil && r.replacedIn(all) && r.file != "" {
+		if err == nil && r.replacedIn(all) && r.file != "" && !r.isKeyOfPrometheus() {
 			err = d.removeFile(r.file)
 		}
 	}
@@ -138,6 +143,7 @@ func parseRecord(text []byte) (r copyRecord) {
 	if json.Unmarshal(line, &r) != nil || r.Format != copyFormat {
 		r = copyRecord{}
 	}
+	r.ofCertsExport = r.Format != 0 && !r.Time.IsZero() && !slices.Contains(r.Args[:min(len(r.Args), 1)], "monitoring")
 	r.cert = pemfile.Leaf(text)
 	if certs := pemfile.Certificates(text); len(certs) > 1 {
 		r.cas = certs[1:]
@@ -179,7 +185,9 @@ func (s *Store) records(d directory) (all []copyRecord, _ error) {
 			}
 			r := parseRecord(text)
 			r.of, r.file = l, file
-			s.readDestination(&r)
+			if !r.isKeyOfPrometheus() { // its directory may have the restricted certificate by now
+				s.readDestination(&r)
+			}
 			all = append(all, r)
 		}
 	}
@@ -216,14 +224,25 @@ func (s *Store) Copies(now time.Time) (copies []Copy, _ error) {
 	}
 	bundle, _ := d.readFile(caCert) // without a CA no copy has an old one
 	for _, r := range all {
-		if !r.replacedIn(all) {
+		if r.isKeyOfPrometheus() { // a later export does not take the key back
+			signs := func(ca *x509.Certificate) bool { return r.cert.CheckSignatureFrom(ca) == nil }
+			if now.Before(r.cert.NotAfter) && slices.ContainsFunc(pemfile.Certificates(bundle), signs) {
+				copies = append(copies, Copy{Path: r.of.certPath(), Destination: r.Destination, End: r.cert.NotAfter, OpensData: true})
+			}
+		} else if !r.replacedIn(all) {
 			original, _ := d.readFile(r.of.certPath())
 			c := r.judge(pemfile.Leaf(original), pemfile.Certificates(bundle), now)
 			c.Trace = d.path(r.trace(all))
 			copies = append(copies, c)
 		}
 	}
-	return copies, nil
+	rules, err := d.rules(now)
+	return append(copies, rules...), err
+}
+
+// isKeyOfPrometheus leaves out a client of that name that the user has asked certs export for.
+func (r copyRecord) isKeyOfPrometheus() bool {
+	return r.of.path == filepath.Join(clientsDir, "prometheus") && !r.ofCertsExport
 }
 
 // trace is the original for the last copy of a further client, which would otherwise count as an unrecorded one.

@@ -148,6 +148,9 @@ func Adopt(ctx context.Context, cluster *inventory.Cluster, o Options, how Adopt
 			err = a.Do(ctx, append([]engine.Step{engine.EachHost("old data", oldetcd.Retire)}, backupSteps(s)...)...)
 		}
 	}
+	if undone := new(adoption.UndoneError); err == nil || errors.As(err, &undone) {
+		encryptAdopted(context.WithoutCancel(ctx), s)
+	}
 	if err == nil && !how.NewCA { // with a new CA no kube-apiserver is ready before the operator gives it new files
 		err = a.Do(ctx, controlPlaneSteps(s, s.ControlPlane().LoadCA)...)
 	}

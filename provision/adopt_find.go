@@ -18,6 +18,7 @@ import (
 	"muster/provision/internal/step/oldetcd"
 	"muster/provision/internal/step/preflight"
 	"muster/provision/inventory"
+	"muster/provision/inventory/serverflag"
 )
 
 // FoundEtcd is an etcd that somebody else has installed, as an inventory.
@@ -109,8 +110,10 @@ func describe(hosts *inventory.Cluster, a *adoption.Adoption, server string, top
 		f.Inventory.Hosts = append(f.Inventory.Hosts, one)
 	}
 	shared, own := oldetcd.Shared(flags)
+	if _, compacts := shared[serverflag.Compaction]; server != "" && !compacts { // its clients may read old revisions
+		shared[serverflag.Compaction] = "0"
+	}
 	f.Inventory.Server.Binary, f.Inventory.Server.Flags = server, shared
-	f.Inventory.CompressLog = server == ""
 	for i := range f.Inventory.Hosts {
 		h := &f.Inventory.Hosts[i]
 		if name := memberName(a.Old(hosts.Hosts[i].Name)); named[name] == 1 && allowed(inventory.Cluster{Hosts: []inventory.Host{{Name: name, Address: "192.0.2.2"}}}) {

@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,7 +25,7 @@ import (
 
 // Backup saves a snapshot of the cluster on the workstation. One member that
 // answers is enough, as long as the cluster has a leader. No host is changed,
-// and no lock is taken.
+// and no lock is taken. The snapshot is encrypted for the recipient of the inventory, whatever its name is.
 func Backup(ctx context.Context, cluster *inventory.Cluster, o Options, place snapshot.Place) (*snapshot.Saved, error) {
 	o = o.withDefaults()
 	r, unreachable, err := beginAsking(ctx, "backup", cluster, o)
@@ -36,6 +37,9 @@ func Backup(ctx context.Context, cluster *inventory.Cluster, o Options, place sn
 		return nil, withJournals(ctx, r.Run, err)
 	}
 	tellUnreached(r.Run, unreachable)
+	if !place.Unencrypted {
+		place.Recipient = cmp.Or(place.Recipient, cluster.Backup.EncryptTo())
+	}
 	var saved *snapshot.Saved
 	save := engine.Once("snapshot", func(ctx context.Context) (err error) {
 		saved, err = r.Members.Save(ctx, place)

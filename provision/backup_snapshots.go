@@ -71,6 +71,19 @@ func encryptWorkingCopy(ctx context.Context, s *converge.State, file string) {
 	if filepath.Ext(file) != ".db" || dir != s.Members.BackupDir("recover") && dir != s.Members.BackupDir("resumed") {
 		return
 	}
+	encryptKept(ctx, s, file)
+}
+
+// encryptAdopted does the same for the snapshots of an adoption or its return that no run will go on with.
+func encryptAdopted(ctx context.Context, s *converge.State) {
+	dir := s.Members.BackupDir("adopt")
+	names, _ := fs.Glob(os.DirFS(dir), "*.db") // the pattern is valid
+	for _, name := range names {
+		encryptKept(ctx, s, filepath.Join(dir, name))
+	}
+}
+
+func encryptKept(ctx context.Context, s *converge.State, file string) {
 	if _, err := snapshot.Encrypt(ctx, file, s.Cluster.Backup.EncryptTo()); err != nil {
 		s.Report(engine.Warning, "tidy", "", fmt.Sprintf("%s is not encrypted (%v); delete it when you no longer need it", file, err))
 	}
@@ -84,7 +97,8 @@ func warnOfClearSnapshots(s *converge.State) {
 	for _, dir := range slices.Compact([]string{workstation.BackupsBesideInventory(s.Cluster), workstation.BackupsBesidePKI(s.Cluster)}) {
 		saved, _ := fs.Glob(os.DirFS(dir), "*.db") // the patterns are valid
 		automatic, _ := fs.Glob(os.DirFS(dir), "*/*.db")
-		if all := append(saved, automatic...); len(all) > 0 {
+		all := slices.DeleteFunc(append(saved, automatic...), func(name string) bool { return snapshot.IsEncrypted(filepath.Join(dir, name)) })
+		if len(all) > 0 {
 			s.Report(engine.Warning, "backups", "", fmt.Sprintf("%s has snapshots that are not encrypted (%d, such as %s); delete those that you no longer need", dir, len(all), all[0]))
 		}
 	}
@@ -95,7 +109,7 @@ func warnOfClearSnapshots(s *converge.State) {
 // the snapshots of the others.
 func ScheduledSnapshots(ctx context.Context, cluster *inventory.Cluster, o Options) ([]AutomaticSnapshot, error) {
 	all := []AutomaticSnapshot{}
-	if cluster.Backup == nil || cluster.Backup.Schedule == "" {
+	if !cluster.Backup.IsScheduled() {
 		return all, nil
 	}
 	o = o.withDefaults()

@@ -72,7 +72,7 @@ groups:
           description: The quota or the disks are full. Run muster status.
           runbook: docs/runbook.md#musternospacealarm
       - alert: MusterCorruptAlarm
-        expr: max by (cluster) (etcd_debugging_server_alarms{job=~"muster-.+", alarm_type="CORRUPT"}) > 0
+        expr: max by (cluster) (muster:alarm{job=~"muster-.+", alarm_type="CORRUPT"}) > 0
         labels: {severity: critical}
         annotations:
           summary: Cluster {{ $labels.cluster }} refuses writes (alarm CORRUPT)

@@ -14,11 +14,10 @@ type Inventory struct {
 	Port         int    // of every host; 0 for ssh's own choice
 	IdentityFile string // of every host; may be empty
 	Controllers  []Controller
-	CompressLog  bool
-	// LargeQuota sets a quota of 8 GiB, and limitGrowth. The default of the server stays that of etcd, so that an
+	// LargeQuota sets a quota of 8 GiB. The default of the server stays that of etcd, so that an
 	// upgrade changes no existing cluster.
 	LargeQuota bool
-	// Snapshots schedules snapshots on the hosts. BackupTo is the place of a continuous backup, or empty.
+	// Snapshots adds BackupSection. BackupTo is the place of a continuous backup, or empty.
 	Snapshots  bool
 	BackupTo   string
 	Topology   string // empty for the default

@@ -20,7 +20,7 @@ type Monitoring struct {
 // files at, relative to its configuration.
 type MonitoredCluster struct {
 	Name    string
-	Targets []string // host:port of the client ports
+	Targets []string // host:port of the client ports, or without a Cert of the metrics ports
 	// Hosts has the name of the host for each target.
 	Hosts         map[string]string
 	CA, Cert, Key string
@@ -30,7 +30,7 @@ type MonitoredCluster struct {
 	// CertificateLifetime is that of the certificates of the members; 0 for a year.
 	CertificateLifetime time.Duration
 	// Etcd reports a server with only the metrics of etcd. CertificatesEnd then stands in for
-	// the metric that it lacks: it is the first end among the certificates of the members and of Prometheus.
+	// the metric that it lacks: it is the first end among the certificates of the members.
 	Etcd            bool
 	CertificatesEnd time.Time
 }
@@ -105,14 +105,14 @@ func withoutRules(rules []byte, names []string) []byte {
 }
 
 const knownEndRules = `      - record: muster:known_certificate_expiry:timestamp_seconds
-        # etcd has no metric for certificates. This is the first end among those of the members and of Prometheus.
+        # etcd has no metric for certificates. This is the first end among those of the members.
         expr: vector(%[2]d)
         labels: {job: "muster-%[1]s", cluster: %[1]q}
       - alert: MusterCertificateExpires
         expr: muster:known_certificate_expiry:timestamp_seconds{cluster=%[1]q} - time() < %[3]d
         labels: {severity: warning}
         annotations:
-          summary: A certificate of cluster {{ $labels.cluster }} or of Prometheus expires in {{ $value | humanizeDuration }}
+          summary: A certificate of cluster {{ $labels.cluster }} expires in {{ $value | humanizeDuration }}
           description: Run muster certs renew --cluster {{ $labels.cluster }}, then muster monitoring, and load its files into Prometheus.
           runbook: docs/runbook.md#mustercertificateexpires
 `

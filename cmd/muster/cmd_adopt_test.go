@@ -69,9 +69,10 @@ func (w *workstation) adopts(t *testing.T) {
 		}
 	}
 	text, err := os.ReadFile(file)
-	if err != nil || !strings.Contains(string(text), "heartbeat-interval: \"150\"") || !strings.Contains(string(text), "\n  schedule: daily\n") {
+	if err != nil || !strings.Contains(string(text), "heartbeat-interval: \"150\"") {
 		t.Errorf("%v\n%s", err, text)
 	}
+	mustHaveDefaults(t, string(text), "heartbeat-interval")
 	mustContain(t, w.run(t, "top", "--interval", "200ms", "-f", file), "they are from a snapshot")
 	if out, err := w.command("adopt", "-f", file, "--binary-dir", w.programs).CombinedOutput(); err == nil || !strings.Contains(string(out), "standard input is not a terminal") {
 		t.Errorf("without a question: %v\n%s", err, out)

@@ -24,6 +24,7 @@ import (
 
 func newBackupCommand(a *app) *cobra.Command {
 	var keep int
+	var unencrypted bool
 	cmd := &cobra.Command{
 		Use:     "backup [DIR|FILE]",
 		Short:   "save a verified snapshot of the cluster on this workstation",
@@ -43,12 +44,13 @@ describes the content.
     exist.
 
 The format is that of "etcdctl snapshot save". The file contains all secrets of
-the cluster. With backup.recipient in the inventory it is encrypted and ends in
-.age, unless FILE has another ending. Otherwise keep it where only you can read it.`,
+the cluster. With backup.recipient in the inventory it is encrypted, whatever its
+name is. Otherwise keep it where only you can read it.`,
 		Args: cobra.MatchAll(refuseUnknownWord, cobra.MaximumNArgs(1)),
-		RunE: func(cmd *cobra.Command, args []string) error { return a.backup(cmd.Context(), args, keep) },
+		RunE: func(cmd *cobra.Command, args []string) error { return a.backup(cmd.Context(), args, keep, unencrypted) },
 	}
 	cmd.Flags().IntVar(&keep, "keep", 0, "number of snapshots to keep in the directory; 0 keeps all")
+	cmd.Flags().BoolVar(&unencrypted, "unencrypted", false, "do not encrypt the snapshot for backup.recipient, so that etcdutl can read it")
 	cmd.AddCommand(newBackupListCommand(a), newBackupHistoryCommand(a), newBackupDiffCommand(a), newBackupVerifyCommand(a))
 	return cmd
 }
@@ -97,7 +99,7 @@ func nearestCommand(backup *cobra.Command, word string) string {
 	return "backup " + slices.MinFunc(backup.Commands(), func(a, b *cobra.Command) int { return distance(a) - distance(b) }).Name()
 }
 
-func (a *app) backup(ctx context.Context, args []string, keep int) error {
+func (a *app) backup(ctx context.Context, args []string, keep int, unencrypted bool) error {
 	if keep < 0 {
 		return usage.Error(fmt.Errorf("invalid --keep %d", keep), "use a number of snapshots, or 0 to keep all")
 	}
@@ -111,6 +113,9 @@ func (a *app) backup(ctx context.Context, args []string, keep int) error {
 	}
 	if place.File != "" && keep > 0 {
 		return usage.Error(errors.New("--keep needs a directory"), "pass a directory instead of a file, or omit --keep")
+	}
+	if place.Unencrypted = unencrypted; unencrypted && strings.HasSuffix(place.File, snapshot.EncryptedSuffix) {
+		return usage.Error(errors.New("an unencrypted snapshot must not end in .age"), "name another file, or omit --unencrypted")
 	}
 	begun := time.Now()
 	r := a.newReporter(nil)
@@ -130,7 +135,10 @@ func (a *app) backup(ctx context.Context, args []string, keep int) error {
 		fmt.Fprintf(w, "  revision %d, %s, %s, hash %s\n", saved.Revision, count(saved.Keys, "key"), humanize.IBytes(uint64(saved.Size)), saved.Hash)
 		fmt.Fprintf(w, "  sha256 %s, verified\n", saved.SHA256)
 		if saved.EncryptedSize == 0 && cluster.Backup.EncryptTo() != "" {
-			fmt.Fprintln(w, "  NOT ENCRYPTED: its name does not end in .age")
+			fmt.Fprintln(w, "  NOT ENCRYPTED")
+		}
+		if saved.EncryptedSize > 0 && !strings.HasSuffix(saved.Path, snapshot.EncryptedSuffix) {
+			fmt.Fprintln(w, "  encrypted for backup.recipient; for etcdutl, pass --unencrypted")
 		}
 		if saved.EncryptedSize == 0 && len(args) > 0 && pki.InRepository(filepath.Dir(saved.Path)) {
 			fmt.Fprintln(w, "  it has every secret of the cluster, and is in a git repository: do not commit it")

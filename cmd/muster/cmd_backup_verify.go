@@ -82,7 +82,7 @@ func (a *app) verifyBackup(ctx context.Context, flags operationFlags, source bac
 		warning = "warning: it is not known whether the encryption keys of the backup are saved: " + err.Error() + "\n"
 	case slices.ContainsFunc(result.MissingKeys, func(k provision.MissingKey) bool { return k.Shadowed == 0 }):
 		warning = a.advice.Complete("warning: " + lack +
-			"\nhint: keep the EncryptionConfiguration of that time; muster apply saves the present one if the inventory has kubernetes.saveKeys\n")
+			"\nhint: keep the EncryptionConfiguration of that time; muster apply saves the present one\n")
 	case len(result.MissingKeys) > 0:
 		warning = a.advice.Complete("warning: " + lack + "\n")
 	}

@@ -15,7 +15,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -36,6 +35,7 @@ const monitoringClient = "prometheus"
 
 func newMonitoringCommand(a *app) *cobra.Command {
 	var runbook string
+	var yes bool
 	cmd := &cobra.Command{
 		Use:     "monitoring DIR",
 		Short:   "write targets and alert rules for Prometheus, and a Grafana dashboard",
@@ -57,20 +57,24 @@ It replaces only files that are as muster has written them. It keeps those that 
 have changed. If another file of yours has one of these names, it writes nothing.
 
 The key of Prometheus gives access to metrics and health only. etcd cannot restrict a
-key: with etcd as server.binary the key has full access, and the command warns.`,
+key, so with etcd Prometheus gets none, and reads the metrics port. That needs
+server.metricsAddress, which the command offers to write to the inventory.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return usage.Error(errors.New("monitoring needs one directory"), "pass a directory to write to")
 			}
 			return nil
 		},
-		RunE: func(cmd *cobra.Command, args []string) error { return a.monitoring(cmd.Context(), args[0], runbook) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.monitoring(cmd.Context(), args[0], runbook, yes)
+		},
 	}
 	cmd.Flags().StringVar(&runbook, "runbook-url", "", "`URL` at which you publish docs/runbook.md; each alert then links to its section")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "with etcd, write server.metricsAddress to the inventory without asking")
 	return cmd
 }
 
-func (a *app) monitoring(ctx context.Context, dir, runbook string) error {
+func (a *app) monitoring(ctx context.Context, dir, runbook string, yes bool) error {
 	if u, err := url.Parse(runbook); runbook != "" && (err != nil || u.Host == "" || strings.ContainsAny(runbook, "#{")) {
 		return usage.Error(fmt.Errorf("invalid --runbook-url %q", runbook), "pass the URL of a page, such as https://example.com/runbook")
 	}
@@ -85,6 +89,9 @@ func (a *app) monitoring(ctx context.Context, dir, runbook string) error {
 		if err := checkPrometheusPair(a.certificates(ctx, cluster), filepath.Join(dir, cluster.Name)); err != nil {
 			return err
 		}
+	}
+	if clusters, err = a.openMetricsPorts(ctx, clusters, yes); err != nil {
+		return err
 	}
 	var watched templates.Monitoring
 	for _, cluster := range clusters {
@@ -173,29 +180,25 @@ func absolute(name string) string {
 func (a *app) exportToPrometheus(
 	ctx context.Context, cluster *inventory.Cluster, dir string, args []string,
 ) (templates.MonitoredCluster, error) {
-	m := monitored(cluster)
-	store, files, err := a.monitoringFiles(ctx, cluster)
-	if err != nil {
+	m, store := monitored(cluster), a.certificates(ctx, cluster)
+	if err := certificates.CheckExisting(cluster, store); err != nil {
 		return m, err
 	}
 	in, err := store.Inspect(provision.CertificateSpec(cluster))
 	if err != nil {
 		return m, err
 	}
-	to := pki.Destination{Dir: absolute(filepath.Join(dir, cluster.Name)), Args: args}
-	if _, err := store.Export(to.Dir, files); err != nil {
-		return m, fmt.Errorf("write the certificates for Prometheus: %w", err)
-	}
-	first := firstToEnd(in.Certificates, m.Etcd)
+	first := firstToEnd(in.Certificates)
 	m.CertificateLifetime = first.NotAfter.Sub(first.NotBefore)
-	if m.Etcd {
-		m.CertificatesEnd = first.NotAfter
-		if due := first.NotAfter.Add(-m.CertificateLifetime / 3); due.After(time.Now()) { // otherwise a new export would not help
-			to.RenewAt = due
-		}
-		fmt.Fprintf(a.err, "note: etcd has no metrics for these, so cluster %s has no alert and no panel for them: %s\n", cluster.Name, unwatched)
+	to := pki.Destination{Dir: absolute(filepath.Join(dir, cluster.Name)), Args: args}
+	if m.Cert == "" {
+		err = a.exportWithoutKey(ctx, store, &m, first, to)
+	} else {
+		err = a.exportKey(ctx, cluster, store, to)
 	}
-	a.noteCopy(ctx, store, files, to)
+	if err != nil {
+		return m, err
+	}
 	if m.SnapshotEvery < 0 {
 		fmt.Fprintf(a.err, "warning: cluster %s has no alert for old snapshots, "+
 			"because muster cannot tell when one is overdue with the schedule %q\n", cluster.Name, cluster.Backup.Schedule)
@@ -203,39 +206,28 @@ func (a *app) exportToPrometheus(
 	return m, nil
 }
 
-// unwatched has the subjects of the rules that need musterd.
-const unwatched = "free disk space, the certificates of other clients, late watches, " +
-	"members with other data unless they raise CORRUPT, failed uploads of snapshots (muster status has them), " +
-	"and an alarm while no client writes; before etcd 3.7 also slow writes"
+// exportKey writes the certificate with which musterd serves its metrics and its health, and nothing else.
+func (a *app) exportKey(ctx context.Context, cluster *inventory.Cluster, store *pki.Store, to pki.Destination) error {
+	pair, _, err := store.Monitoring(ctx, provision.CertificateSpec(cluster))
+	if err != nil {
+		return err
+	}
+	files := pki.ExportOf(store.Trusted(), monitoringClient, pair)
+	if _, err := store.Export(to.Dir, files); err != nil {
+		return fmt.Errorf("write the certificates for Prometheus: %w", err)
+	}
+	a.noteCopy(ctx, store, files, to)
+	return store.ForgetRules(ctx, to)
+}
 
-// firstToEnd returns a certificate of a member, or with etcd also that of Prometheus.
-func firstToEnd(all []pki.Certificate, etcd bool) (first pki.Certificate) {
+// firstToEnd returns a certificate of a member.
+func firstToEnd(all []pki.Certificate) (first pki.Certificate) {
 	for _, c := range all {
-		counts := c.Host != "" || etcd && c.Path == "clients/"+monitoringClient+".crt"
-		if counts && !c.NotAfter.IsZero() && (first.NotAfter.IsZero() || c.NotAfter.Before(first.NotAfter)) {
+		if c.Host != "" && !c.NotAfter.IsZero() && (first.NotAfter.IsZero() || c.NotAfter.Before(first.NotAfter)) {
 			first = c
 		}
 	}
 	return first
-}
-
-// monitoringFiles returns the certificates for Prometheus, and warns where its key is not restricted.
-func (a *app) monitoringFiles(ctx context.Context, cluster *inventory.Cluster) (*pki.Store, []pki.File, error) {
-	store := a.certificates(ctx, cluster)
-	if i := slices.IndexFunc(cluster.Hosts, runsAnotherServer); i >= 0 {
-		fmt.Fprintf(a.err, "warning: the key of Prometheus can read and delete all data of cluster %s, because %s cannot restrict it\nhint: protect the key, or scrape %s/metrics on each host instead\n",
-			cluster.Name, cluster.Hosts[i].Server.Binary, cluster.Hosts[i].MetricsURL())
-		files, err := certificates.ClientFiles(ctx, cluster, store, monitoringClient, false)
-		return store, files, err
-	}
-	if err := certificates.CheckExisting(cluster, store); err != nil {
-		return nil, nil, err
-	}
-	pair, _, err := store.Monitoring(ctx, provision.CertificateSpec(cluster))
-	if err != nil {
-		return nil, nil, err
-	}
-	return store, pki.ExportOf(store.Trusted(), monitoringClient, pair), nil
 }
 
 // runsAnotherServer reports whether the server of a host is known not to be musterd, or is unknown.
@@ -248,16 +240,21 @@ func runsAnotherServer(h inventory.Host) bool {
 }
 
 func monitored(cluster *inventory.Cluster) templates.MonitoredCluster {
-	m := templates.MonitoredCluster{
-		Name: cluster.Name, CA: cluster.Name + "/ca.crt",
-		Cert: cluster.Name + "/" + monitoringClient + ".crt", Key: cluster.Name + "/" + monitoringClient + ".key",
-		Hosts: map[string]string{}, Etcd: !slices.ContainsFunc(cluster.Hosts, func(h inventory.Host) bool { return !runsAnotherServer(h) }),
+	m := templates.MonitoredCluster{Name: cluster.Name, Hosts: map[string]string{}}
+	m.Etcd = !slices.ContainsFunc(cluster.Hosts, func(h inventory.Host) bool { return !runsAnotherServer(h) })
+	if !needsMetricsPort(cluster) {
+		pair := cluster.Name + "/" + monitoringClient
+		m.CA, m.Cert, m.Key = cluster.Name+"/ca.crt", pair+".crt", pair+".key"
 	}
-	if b := cluster.Backup; b != nil {
-		m.SnapshotEvery, m.BackupEvery = cmp.Or(calendar.MaxGap(b.Schedule), -1), b.Every.Duration()
+	m.BackupEvery = cluster.Backup.Every.Duration()
+	if cluster.Backup.IsScheduled() {
+		m.SnapshotEvery = cmp.Or(calendar.MaxGap(cluster.Backup.Schedule), -1)
 	}
 	for _, h := range cluster.Hosts {
 		target := net.JoinHostPort(h.ClientHost(), strconv.Itoa(h.Server.ClientPort))
+		if m.Cert == "" {
+			target = metricsTarget(h)
+		}
 		m.Targets, m.Hosts[target] = append(m.Targets, target), h.Name
 	}
 	return m

@@ -113,8 +113,10 @@ func authorityText(c *inventory.Cluster, p *plan.Plan) string {
 func backupPlanText(c *inventory.Cluster) string {
 	b := c.Backup
 	switch {
-	case b == nil:
+	case !b.IsScheduled() && b.To == "":
 		return "none"
+	case !b.IsScheduled():
+		return "continuously to " + b.To
 	case b.To == "":
 		return fmt.Sprintf("snapshots on each host (%s), and none off the hosts", b.Schedule)
 	case c.SendsSnapshots():

@@ -27,9 +27,8 @@ the host. It asks for confirmation; -o wide lists the files. Nothing is changed
 if the other members would lose the quorum, or a kube-apiserver its last member.
 A kube-apiserver in a static pod first gets the list of the other members.
 
-The data stays on the host unless --data is given. Scheduled snapshots stay even then: remove
-names them, and the command that deletes them. Remove the host from the inventory
-afterwards. Otherwise the next apply refuses to continue, or after --data adds the
+The data and the scheduled snapshots stay on the host unless --data is given. Remove
+the host from the inventory afterwards. Otherwise the next apply refuses to continue, or after --data adds the
 host again as a new member.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {

@@ -82,7 +82,7 @@ func suggestFlag(cmd *cobra.Command, err error) error {
 func acceptYes(root *cobra.Command) {
 	for _, name := range []string{
 		"backup", "certs csr", "certs decrypt-key", "certs encrypt-key", "certs export", "certs recover", "certs renew",
-		"heal", "image", "init", "monitoring", "recover",
+		"heal", "image", "init", "recover",
 	} {
 		cmd, _, _ := root.Find(strings.Fields(name))
 		cmd.Flags().BoolP("yes", "y", false, "")

@@ -18,6 +18,7 @@ import (
 
 	"muster/pki"
 	"muster/provision/etcdclient"
+	"muster/provision/onhost/diskroom"
 	"muster/provision/snapshot"
 )
 
@@ -36,7 +37,7 @@ func ownCommand(argv []string, name string) ([]string, bool) {
 func newBackupCommand(out io.Writer) *cobra.Command {
 	var endpoint, ca, cert, key, recipient, dataDir string
 	var origin snapshot.Origin
-	var keep int
+	var keep, percent int
 	var forMuster bool
 	cmd := &cobra.Command{
 		Use:           "musterctl backup DIR",
@@ -52,7 +53,11 @@ func newBackupCommand(out io.Writer) *cobra.Command {
 			ctx, stop := context.WithCancelCause(cmd.Context())
 			defer stop(nil)
 			if dataDir != "" {
-				place.Progress = extendTimeout(room{place, origin.Cluster, sameDisk(dataDir, place.Dir), diskSpace, out}.watch(stop))
+				floor, err := floorFor(ctx, place.Dir, percent, forMuster)
+				if err != nil {
+					return err
+				}
+				place.Progress = extendTimeout(room{place, origin.Cluster, sameDisk(dataDir, place.Dir), diskSpace, floor, out}.watch(stop))
 			}
 			save := pemFiles{ca, cert, key}.saveBackup
 			if forMuster {
@@ -74,6 +79,7 @@ func newBackupCommand(out io.Writer) *cobra.Command {
 	f.StringVar(&recipient, "recipient", "", "age public key that encrypts the snapshot")
 	f.StringVar(&dataDir, "data-dir", "", "data directory of the member; with it, old snapshots are deleted to keep space free")
 	f.IntVar(&keep, "keep", 0, "number of snapshots to keep in the directory; 0 keeps all")
+	f.IntVar(&percent, "min-free-percent", diskroom.DefaultPercent, "share of the disk to keep free with --data-dir")
 	f.BoolVar(&forMuster, "for-muster", false, "read the certificates from the input, log the progress, and print the manifest")
 	f.Lookup("for-muster").Hidden = true
 	return cmd

@@ -1,24 +1,23 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"regexp"
 	"slices"
 	"syscall"
 
 	"muster/kvserver/hint"
+	"muster/provision/onhost/diskroom"
 	"muster/provision/snapshot"
 )
 
-const (
-	// reserve stays free on every disk, or a quarter of a small one.
-	reserve = 1 << 30
-	// roomInterval is after how many bytes of a snapshot the free space is read again.
-	roomInterval = 16 << 20
-)
+// roomInterval is after how many bytes of a snapshot the free space is read again.
+const roomInterval = 16 << 20
 
 // room keeps scheduled snapshots from filling their disk.
 type room struct {
@@ -26,17 +25,38 @@ type room struct {
 	cluster string
 	// besideData reports that the member has its data on the same file system.
 	besideData bool
-	space      func(dir string) (free, size int64, err error)
-	out        io.Writer
+	space      func(dir string) (diskroom.Disk, error)
+	// floor returns the bytes that have to stay free.
+	floor func(diskroom.Disk) int64
+	out   io.Writer
 }
 
-func diskSpace(dir string) (free, size int64, err error) {
+func diskSpace(dir string) (diskroom.Disk, error) {
 	var disk syscall.Statfs_t
 	if err := syscall.Statfs(dir, &disk); err != nil {
-		return 0, 0, fmt.Errorf("read the free space of %s: %w", dir, err)
+		return diskroom.Disk{}, fmt.Errorf("read the free space of %s: %w", dir, err)
 	}
-	block := uint64(disk.Bsize)
-	return int64(disk.Bavail * block), int64(disk.Blocks * block), nil
+	bytes := func(blocks uint64) int64 { return int64(blocks * uint64(disk.Bsize)) }
+	return diskroom.Disk{Size: bytes(disk.Blocks), Used: bytes(disk.Blocks - disk.Bfree), Free: bytes(disk.Bavail)}, nil
+}
+
+// floorFor reads the settings of the kubelet each time, because the host may have become a node since the unit
+// was written. The temporary snapshot of a repair needs only the reserve.
+func floorFor(ctx context.Context, dir string, percent int, temporary bool) (func(diskroom.Disk) int64, error) {
+	if temporary {
+		return diskroom.Disk.Reserve, nil
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, fmt.Errorf("create a directory for snapshots: %w", err)
+	}
+	script := `df -Pk "$1" || exit` + "\n" + diskroom.KubeletFunctions + diskroom.EvictionScript + "exit 0"
+	output, err := exec.CommandContext(ctx, "/bin/sh", "-c", script, "sh", dir).Output()
+	if err != nil {
+		return nil, fmt.Errorf("read the disk of %s and the limits of the kubelet: %w", dir, err)
+	}
+	disk, _ := diskroom.ParseDisk(string(output)) // a kubelet watches no file system without a size
+	limit := diskroom.EvictsBelow(string(output), disk)
+	return func(d diskroom.Disk) int64 { return d.Floor(percent, limit) }, nil
 }
 
 // sameDisk is true in doubt.
@@ -66,7 +86,7 @@ var scheduledName = regexp.MustCompile(`-\d{8}T\d{6}Z-r\d+\.db(\.age)?$`)
 // deletes none if that would not be enough. Beside the data, the snapshots also take no more space
 // than they leave, and leave enough for the member to receive its store again.
 func (r room) makeFor(done, total int64) error {
-	free, size, err := r.space(r.place.Dir)
+	disk, err := r.space(r.place.Dir)
 	if err != nil {
 		return err
 	}
@@ -75,12 +95,13 @@ func (r room) makeFor(done, total int64) error {
 		return err
 	}
 	old = slices.DeleteFunc(old, func(m snapshot.Manifest) bool { return !scheduledName.MatchString(m.File) })
-	left, floor := free-(total-done), min(reserve, size/4)
+	limits := diskroom.Room{Floor: r.floor(disk)}
+	if r.besideData {
+		limits.Reserve = disk.Reserve()
+	}
+	left, floor := disk.Free-(total-done), limits.MustStay(total)
 	if r.place.Recipient != "" { // the encrypted file is a copy
 		left -= total
-	}
-	if r.besideData {
-		floor += total
 	}
 	taken, keep := total, len(old)
 	for _, m := range old {

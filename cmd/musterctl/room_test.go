@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/provision/onhost/diskroom"
 	"muster/provision/snapshot"
 )
 
@@ -41,8 +42,9 @@ func TestSnapshotsLeaveRoom(t *testing.T) {
 			}
 		}
 		var stopped error
-		space := func(string) (int64, int64, error) { return c.free, disk, nil }
-		room{snapshot.Place{Dir: dir, Recipient: c.recipient}, "c", c.besideData, space, io.Discard}.watch(func(err error) { stopped = err })(0, size)
+		space := func(string) (diskroom.Disk, error) { return diskroom.Disk{Size: disk, Free: c.free}, nil }
+		r := room{snapshot.Place{Dir: dir, Recipient: c.recipient}, "c", c.besideData, space, diskroom.Disk.Reserve, io.Discard}
+		r.watch(func(err error) { stopped = err })(0, size)
 		left, err := snapshot.List(dir, "c")
 		if err != nil || len(left) != c.kept || left[0].Time.Unix() != 7 || (stopped != nil) != c.fails {
 			t.Errorf("%s: %d snapshots are left, want %d; errors: %v, %v", name, len(left), c.kept, stopped, err)

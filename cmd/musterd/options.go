@@ -40,7 +40,7 @@ func parse(args, environment []string) (*options, error) {
 	o.config.AutoDisarmNoSpace = slices.Contains(environment, autoDisarmDefault)
 	o.config.HandOverWhenSlow = slices.Contains(environment, handOverDefault)
 	o.config.RedirectWhenSlow = slices.Contains(environment, redirectDefault)
-	o.config.CompareMembers = slices.Contains(environment, compareDefault)
+	o.config.CompactNearQuota = slices.Contains(environment, compactDefault)
 	for _, pair := range environment {
 		if name, found := strings.CutPrefix(pair, report.ClusterVariable+"="); found {
 			o.config.Archive.ClusterName = name

@@ -26,7 +26,7 @@ const (
 	autoDisarmDefault = "MUSTERD_AUTO_DISARM_NOSPACE=true"
 	handOverDefault   = "MUSTERD_HAND_OVER_WHEN_SLOW=true"
 	redirectDefault   = "MUSTERD_REDIRECT_WHEN_SLOW=true"
-	compareDefault    = "MUSTERD_COMPARE_MEMBERS=true"
+	compactDefault    = "MUSTERD_COMPACT_NEAR_QUOTA=true"
 )
 
 // fileNamed returns the configuration file, which a flag or the environment

@@ -23,13 +23,16 @@ const (
 // leader also writes a continuous backup. With etcd, the hosts send their snapshots there instead.
 type Backup struct {
 	// Schedule is a systemd calendar event, such as daily, hourly or
-	// "*-*-* 03:00". Defaults to daily.
+	// "*-*-* 03:00"; never turns the snapshots off. Defaults to daily, or hourly with server.binary and backup.to.
 	Schedule string `yaml:"schedule,omitempty" json:"schedule,omitempty"`
 	// Directory is an absolute path on the hosts. Defaults to
 	// /var/backups/muster.
 	Directory string `yaml:"directory,omitempty" json:"directory,omitempty"`
 	// Keep is how many snapshots to keep in the directory. Defaults to 14.
 	Keep int `yaml:"keep,omitempty" json:"keep,omitempty"`
+	// MinFreePercent is the share of their disk that the snapshots leave free, from 0 to 90. They leave more
+	// if a kubelet needs it. Defaults to 20.
+	MinFreePercent *Percent `yaml:"minFreePercent,omitempty" json:"minFreePercent,omitempty"`
 	// To is where the leader writes a continuous backup: s3://BUCKET/PREFIX, or the
 	// absolute path of a directory that all hosts share. Each cluster needs a
 	// separate location. With server.binary it gets the scheduled snapshots instead.
@@ -72,6 +75,15 @@ func (c *Cluster) SendsSnapshots() bool {
 	return c.Backup != nil && c.Backup.To != "" && slices.ContainsFunc(c.Hosts, func(h Host) bool { return h.Server.Binary != "" })
 }
 
+// Percent is a share of a disk.
+type Percent int
+
+// Never is the Schedule without snapshots.
+const Never = "never"
+
+// IsScheduled reports whether the hosts save snapshots by themselves. The Backup may be nil.
+func (b *Backup) IsScheduled() bool { return b != nil && b.Schedule != Never }
+
 // MissingKeys says why this workstation does not have the keys that Credentials names; nil if it
 // has them, or if none are named. See OptionalStoreKeys.
 func (b *Backup) MissingKeys() *Problem {
@@ -100,19 +112,6 @@ func (b *Backup) Keys() []byte {
 	return []byte(b.keys)
 }
 
-func (b *Backup) fillDefaults() {
-	if b == nil {
-		return
-	}
-	fill(&b.Schedule, DefaultBackupSchedule)
-	fill(&b.Directory, DefaultBackupDirectory)
-	fill(&b.Keep, DefaultBackupKeep)
-	if b.To != "" {
-		fill(&b.Every, DefaultBackupEvery)
-		fill(&b.Reach, DefaultBackupReach)
-	}
-}
-
 const maxBackups = 10_000
 
 // cronSchedule matches the five fields of a crontab. No calendar event of systemd has
@@ -126,19 +125,25 @@ func (d *document) checkBackup(c *Cluster) {
 	}
 	if f := "backup.schedule"; cronSchedule.MatchString(b.Schedule) {
 		d.problem(f, fmt.Sprintf("%q is a cron schedule, but systemd runs the backups", b.Schedule), "write a systemd calendar event, such as daily or *-*-* 03:00")
-	} else if d.given(f) && !calendar.Valid(b.Schedule) {
-		d.problem(f, fmt.Sprintf("%q is not a systemd calendar event", printable(b.Schedule)), "write one that systemd-analyze calendar accepts, such as daily or *-*-* 03:00")
+	} else if b.Schedule == Never && c.SendsSnapshots() {
+		d.problem(f, "with server.binary, backup.to gets only the scheduled snapshots", "write a schedule such as hourly, or remove backup.to")
+	} else if d.given(f) && b.Schedule != Never && !calendar.Valid(b.Schedule) {
+		d.problem(f, fmt.Sprintf("%q is not a systemd calendar event", printable(b.Schedule)), "write one that systemd-analyze calendar accepts, such as daily or *-*-* 03:00, or never")
 	}
 	if f := "backup.keep"; d.given(f) && (b.Keep < 1 || b.Keep > maxBackups) {
 		d.problem(f, fmt.Sprintf("%d is not a valid number of snapshots", b.Keep), fmt.Sprintf("write a number from 1 to %d", maxBackups))
 	}
+	if percent := *b.MinFreePercent; percent < 0 || percent > 90 {
+		d.problem("backup.minFreePercent", fmt.Sprintf("%d is not a valid share of the disk", percent), "write a number from 0 to 90")
+	}
 	d.checkBackupRecipient(c)
 	d.checkArchive(c)
 	f := "backup.directory"
-	if !d.given(f) {
+	if d.given(f) {
+		d.checkDataDir(f, b.Directory, DefaultBackupDirectory)
+	} else if !b.IsScheduled() {
 		return
 	}
-	d.checkDataDir(f, b.Directory, DefaultBackupDirectory)
 	for _, h := range c.Hosts {
 		inside := func(a, b string) bool { return a == b || strings.HasPrefix(a, b+"/") }
 		if inside(b.Directory, h.Server.DataDir) || inside(h.Server.DataDir, b.Directory) {

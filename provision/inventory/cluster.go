@@ -87,14 +87,14 @@ type Cluster struct {
 	Quota string `yaml:"quota,omitempty" json:"quota,omitempty"`
 	// LimitGrowth refuses, shortly before the quota, only the growth of the
 	// resource that is filling it. It has no effect with server.binary.
-	// Defaults to false.
+	// Defaults to true.
 	LimitGrowth *bool `yaml:"limitGrowth,omitempty" json:"limitGrowth,omitempty"`
 	// CompressLog compresses the raft log, which saves disk writes. It has no
-	// effect with server.binary. Defaults to false.
-	CompressLog bool `yaml:"compressLog,omitempty" json:"compressLog,omitempty"`
+	// effect with server.binary. Defaults to true.
+	CompressLog bool `yaml:"compressLog,omitempty" json:"compressLog"`
 	// PKI says where the certificates are stored and how they are created.
 	PKI PKI `yaml:"pki,omitempty" json:"pki,omitzero"`
-	// Backup makes every host save snapshots of the cluster.
+	// Backup has the settings of the snapshots that every host saves, and of the backup off the hosts.
 	Backup *Backup `yaml:"backup,omitempty" json:"backup,omitempty"`
 	// Kubernetes says which kube-apiservers use the cluster, and for which
 	// resources.
@@ -109,7 +109,7 @@ type Cluster struct {
 	Heal bool `yaml:"heal,omitempty" json:"heal,omitempty"`
 	// IgnoreWarnings turns off reminders that do not apply to this cluster:
 	// no-remote-backup, ca-key-copy, ca-key-missing, no-renewal, no-alerts,
-	// no-kubernetes-keys. With in-memory, muster also creates members whose data
+	// no-kubernetes-keys, which also turns kubernetes.saveKeys off. With in-memory, muster also creates members whose data
 	// or certificates a reboot deletes.
 	IgnoreWarnings []string `yaml:"ignoreWarnings,omitempty" json:"ignoreWarnings,omitempty"`
 	// Practice says that all hosts are simulated hosts on this machine, as in

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"muster/provision/inventory/serverflag"
+	"muster/provision/onhost/diskroom"
 )
 
 // fillDefaults completes the cluster. It changes nothing that was given,
@@ -33,7 +34,6 @@ func (d *document) fillDefaults(c *Cluster) {
 	for i, name := range c.PKI.ExtraSANs {
 		c.PKI.ExtraSANs[i] = strings.TrimSuffix(name, ".")
 	}
-	c.Backup.fillDefaults()
 	d.completeSSH(&c.SSH)
 	d.completeServer(&c.Server)
 	for i, h := range c.Hosts {
@@ -52,10 +52,49 @@ func (d *document) fillDefaults(c *Cluster) {
 		h.SSH.inherit(c.SSH)
 		h.Server.inherit(c.Server)
 		h.Server.fillQuota(c.Quota)
-		h.Server.fillSwitch(serverflag.LimitGrowth, c.LimitGrowth != nil && *c.LimitGrowth)
-		h.Server.fillSwitch("compress-raft-log", c.CompressLog)
 	}
 	d.fillKubernetes(c)
+	d.fillProtections(c)
+}
+
+// DefaultCompaction is how much history an etcd keeps. musterd needs no such time, because it compacts near the quota.
+const DefaultCompaction = "8h"
+
+// fillProtections turns on what keeps a cluster from losing data or refusing writes.
+func (d *document) fillProtections(c *Cluster) {
+	fill(&c.LimitGrowth, new(true))
+	c.CompressLog = c.CompressLog || !d.given("compressLog")
+	for i := range c.Hosts {
+		s := &c.Hosts[i].Server
+		s.fillSwitch(serverflag.LimitGrowth, *c.LimitGrowth)
+		s.fillSwitch("compress-raft-log", c.CompressLog)
+		if _, hasMode := s.Flags["auto-compaction-mode"]; s.Binary != "" && !hasMode { // it may count revisions
+			s.fillFlag(serverflag.Compaction, DefaultCompaction)
+		}
+	}
+
+	fill(&c.Backup, &Backup{})
+	b := c.Backup
+	if c.SendsSnapshots() { // they are all that leaves the hosts
+		fill(&b.Schedule, "hourly")
+	}
+	fill(&b.Schedule, DefaultBackupSchedule)
+	fill(&b.Directory, DefaultBackupDirectory)
+	fill(&b.Keep, DefaultBackupKeep)
+	if c.Practice { // simulated hosts have the disk of the workstation
+		fill(&b.MinFreePercent, new(Percent(0)))
+	}
+	fill(&b.MinFreePercent, new(Percent(diskroom.DefaultPercent)))
+	if b.To != "" {
+		fill(&b.Every, DefaultBackupEvery)
+		fill(&b.Reach, DefaultBackupReach)
+	}
+
+	hasControlPlane := len(c.Resources()) == 0 && (c.Topology == Stacked || len(c.APIServers()) > 0)
+	if hasControlPlane && !d.given("kubernetes.saveKeys") && !c.Ignores("no-kubernetes-keys") {
+		fill(&c.Kubernetes, &Kubernetes{})
+		c.Kubernetes.SaveKeys = true
+	}
 }
 
 func (d *document) completeSSH(s *SSH) {

@@ -1,8 +1,10 @@
 package inventory
 
 import (
+	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -50,5 +52,30 @@ func nonZero(of reflect.Type) reflect.Value {
 		return value
 	default: // a number or a string
 		return reflect.ValueOf('a').Convert(of)
+	}
+}
+
+func TestProtectionsAreOnUntilTheyAreNamed(t *testing.T) {
+	const etcd, musterd = "server: {binary: /etcd}\n", "map[compress-raft-log:true limit-growth:true]"
+	for extra, want := range map[string]string{
+		"":                                       musterd + " daily false",
+		"limitGrowth: false\ncompressLog: false": "map[] daily false",
+		"backup: {schedule: never}":              musterd + " never false",
+		"backup: {to: /mnt/backup}":              musterd + " daily false",
+		etcd:                                     "map[auto-compaction-retention:8h] daily false",
+		etcd + "backup: {to: /mnt/backup}":       "map[auto-compaction-retention:8h] hourly false",
+		"topology: stacked":                      musterd + " daily true",
+		"kubernetes: {apiservers: [192.0.2.20]}": musterd + " daily true",
+		"topology: stacked\nkubernetes: {saveKeys: false}":               musterd + " daily false",
+		"topology: stacked\nignoreWarnings: [no-kubernetes-keys]":        musterd + " daily false",
+		"server: {binary: /etcd, flags: {auto-compaction-retention: 0}}": "map[auto-compaction-retention:0] daily false",
+	} {
+		c, _, err := Load("muster.yaml", strings.NewReader("cluster: prod\ncontrollers: [192.0.2.10]\n"+extra), OptionalServer())
+		if err != nil {
+			t.Fatalf("%s: %v", extra, err)
+		}
+		if got := fmt.Sprint(c.Hosts[0].Server.Flags, " ", c.Backup.Schedule, " ", c.Kubernetes != nil && c.Kubernetes.SaveKeys); got != want {
+			t.Errorf("%q gives %s, want %s", extra, got, want)
+		}
 	}
 }

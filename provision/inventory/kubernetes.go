@@ -22,8 +22,8 @@ type Kubernetes struct {
 	// SaveKeys makes apply copy the files that Kubernetes cannot create again
 	// from the control plane to pki.dir: the CAs of Kubernetes and of the front
 	// proxy, the key of the service accounts, and the EncryptionConfiguration.
-	// That directory then opens every Secret.
-	SaveKeys bool `yaml:"saveKeys,omitempty" json:"saveKeys,omitempty"`
+	// That directory then opens every Secret. Defaults to true where muster knows the control plane.
+	SaveKeys bool `yaml:"saveKeys,omitempty" json:"saveKeys"`
 }
 
 // APIServer is a machine that runs a kube-apiserver.

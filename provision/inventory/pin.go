@@ -37,6 +37,11 @@ func (c *Cluster) AddInternalAddress(text []byte, host int, address string) ([]b
 	return yamledit.Add(text, c.doc.index, []any{"controllers", host, "internalAddress"}, address, "address")
 }
 
+// AddMetricsAddress does the same for the metricsAddress of its server.
+func (c *Cluster) AddMetricsAddress(text []byte, host int, address string) ([]byte, error) {
+	return yamledit.Add(text, c.doc.index, []any{"controllers", host, "server", "metricsAddress"}, address, "address")
+}
+
 // place is the position of a value in the document.
 type place struct {
 	field string

@@ -53,7 +53,7 @@ func TestCompressLog(t *testing.T) { testSwitch(t, "compressLog", "compress-raft
 func testSwitch(t *testing.T, key, flag string) {
 	t.Helper()
 	for text, want := range map[string]string{
-		"":              "",
+		"":              "true",
 		key + ": false": "",
 		key + ": true":  "true",
 		key + ": true\nserver: {binary: /bin/sh}":              "",

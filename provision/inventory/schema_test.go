@@ -98,6 +98,8 @@ func mapType(t reflect.Type) *jsonschema.Schema {
 		return &jsonschema.Schema{Type: "string", Enum: []any{External, Stacked}}
 	case reflect.TypeFor[KeyAlgorithm]():
 		return &jsonschema.Schema{Type: "string", Enum: []any{ECDSAP256, RSA2048, RSA4096}}
+	case reflect.TypeFor[Percent]():
+		return &jsonschema.Schema{OneOf: []*jsonschema.Schema{{Type: "integer", Minimum: "0", Maximum: "90"}, variable}}
 	case reflect.TypeFor[int](): // a port
 		return &jsonschema.Schema{OneOf: []*jsonschema.Schema{
 			{Type: "integer", Minimum: "1", Maximum: "65535"}, variable,

@@ -76,9 +76,6 @@ func (t *together) machine(c *Cluster, i int, h Host) {
 		if own.DataDir == theirs.DataDir {
 			t.problem(c, field, fmt.Sprintf("the directory %s on %q is already used by cluster %s", own.DataDir, h.Address, other.place()), "write another server.dataDir")
 		}
-		if c.Backup != nil && other.Backup != nil && c.Backup.Directory == other.Backup.Directory {
-			t.problem(c, "backup.directory", fmt.Sprintf("%s on %q is already used by cluster %s", c.Backup.Directory, h.Address, other.place()), "write a separate directory")
-		}
 	}
 	t.machines[key] = append(t.machines[key], tenant{c, h})
 }

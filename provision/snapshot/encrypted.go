@@ -68,18 +68,29 @@ func writeFile(path string, content io.Reader) (int64, error) {
 	return size, errors.Join(err, out.Sync(), out.Close())
 }
 
-// Decrypted returns a file with the unencrypted snapshot. For an encrypted snapshot that is a
-// temporary file, which remove deletes; any other file is returned as it is.
-func Decrypted(ctx context.Context, file, identityFile string) (plain string, remove func(), err error) {
+// IsEncrypted reports whether a file can be read, and begins as an encrypted one does.
+func IsEncrypted(file string) bool {
 	in, err := os.Open(file)
 	if err != nil {
-		return file, func() {}, nil //nolint:nilerr // Check reports it
+		return false
 	}
 	defer in.Close()
 	head := make([]byte, len(ageHeader))
-	if n, _ := in.ReadAt(head, 0); string(head[:n]) != ageHeader {
+	n, _ := in.ReadAt(head, 0) // a shorter file is not encrypted
+	return string(head[:n]) == ageHeader
+}
+
+// Decrypted returns a file with the unencrypted snapshot. For an encrypted snapshot that is a
+// temporary file, which remove deletes; any other file is returned as it is.
+func Decrypted(ctx context.Context, file, identityFile string) (plain string, remove func(), err error) {
+	if !IsEncrypted(file) { // Check reports a file that cannot be read
 		return file, func() {}, nil
 	}
+	in, err := os.Open(file)
+	if err != nil {
+		return "", nil, err
+	}
+	defer in.Close()
 	identities, err := readIdentities(file, identityFile)
 	if err != nil {
 		return "", nil, err

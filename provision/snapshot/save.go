@@ -47,6 +47,8 @@ type Place struct {
 	Keep int
 	// Recipient is the age public key that encrypts the snapshot; empty for none.
 	Recipient string
+	// Unencrypted keeps an operation from using the recipient of the inventory.
+	Unencrypted bool
 	// Progress, unless nil, is told how many bytes have come, of about how many.
 	Progress func(done, total int64)
 }

@@ -15,6 +15,8 @@ import (
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/etcd/etcdconfig"
 	"muster/provision/internal/host/desired"
+	"muster/provision/inventory"
+	"muster/provision/onhost/diskroom"
 	"muster/provision/remote"
 	"muster/templates"
 )
@@ -39,7 +41,7 @@ for file in ${files#DropInPaths=}; do
 	[ ! -e "$file" ] || cat "$file" || exit
 done`
 
-func readSettings(ctx context.Context, h *Host, trial *Reading[[]string]) (Settings, error) {
+func readSettings(ctx context.Context, cluster *inventory.Cluster, h *Host, trial *Reading[[]string]) (Settings, error) {
 	unit := h.unit()
 	name, parse := unit.Name, templates.ReadUnit
 	if unit.IsPod() {
@@ -49,14 +51,14 @@ func readSettings(ctx context.Context, h *Host, trial *Reading[[]string]) (Setti
 	if err != nil {
 		return Settings{}, hint.Add(err, "run muster apply to write it again")
 	}
-	args := append([]string{name, h.mainPID()}, surroundingsArgs(h, installed)...)
+	args := append([]string{name, h.mainPID()}, surroundingsArgs(cluster, h, installed)...)
 	next := installed
 	if live, _, err := templates.ReadPod(h.Facts.Files[unit.Manifest].Text); err == nil {
 		next = live
 	}
 	out, err := h.run(ctx, remote.Command{
-		Label: "read the settings of the member", Functions: tryStartFunction, Args: args,
-		Script: trialScript(h, next) + imageRulesScript(h) + surroundingsScript + settingsScript,
+		Label: "read the settings of the member", Functions: tryStartFunction + diskroom.KubeletFunctions, Args: args,
+		Script: trialScript(h, next) + imageRulesScript(h) + diskroom.EvictionScript + surroundingsScript + settingsScript,
 	})
 	if err != nil {
 		return Settings{}, err
@@ -79,7 +81,7 @@ func readSettings(ctx context.Context, h *Host, trial *Reading[[]string]) (Setti
 		*trial = retryStart(ctx, h, next, s.variables)
 	}
 	s.command, s.variables, s.Edited = nil, nil, isEdited(next, wanted)
-	s.Stale, s.Surroundings = s.Stale && !unit.IsPod(), parseSurroundings(around, h)
+	s.Stale, s.Surroundings = s.Stale && !unit.IsPod(), parseSurroundings(around, cluster.Backup, h)
 	return s, s.findOtherData(ctx, h)
 }
 

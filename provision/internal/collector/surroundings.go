@@ -11,10 +11,12 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"muster/provision/internal/diagnosis"
+	"muster/provision/inventory"
+	"muster/provision/onhost/diskroom"
 )
 
 // surroundingsScript tells whether the program $3 is missing, which other pods may be in the place of the
-// manifest $4, and how full the file systems of the further arguments are. It shares the session of
+// manifest $4, and how full the file systems of $6 to $8 are: of the data, the record, and the snapshots of cluster $5. It shares the session of
 // settingsScript, which follows it and has the first two arguments.
 //
 //go:embed scripts/surroundings.sh
@@ -22,22 +24,23 @@ var surroundingsScript string
 
 const endOfSurroundings = "\nmuster settings\n"
 
-func surroundingsArgs(h *Host, command []string) []string {
+func surroundingsArgs(cluster *inventory.Cluster, h *Host, command []string) []string {
 	program, manifest := "", h.unit().Manifest
 	if !h.unit().IsPod() && len(command) > 0 {
 		program = command[0]
 	}
-	args := []string{program, manifest, h.Want.Member.DataDir, path.Dir(h.Want.Paths.Record)}
+	args := []string{program, manifest, cluster.Name, h.Want.Member.DataDir, path.Dir(h.Want.Paths.Record)}
 	if h.Want.Backup != nil {
 		args = append(args, h.Want.Backup.Directory.Path)
 	}
 	return args
 }
 
-func parseSurroundings(output string, h *Host) (s diagnosis.Surroundings) {
+func parseSurroundings(output string, backup *inventory.Backup, h *Host) (s diagnosis.Surroundings) {
 	ours := h.Facts.Files[h.unit().Path].Text
 	var kubelet string
 	var records []string
+	disks := map[string]diskroom.Disk{}
 	for _, part := range strings.Split(output, "\nmuster ")[1:] {
 		title, text, _ := strings.Cut(part, "\n")
 		switch kind, name, _ := strings.Cut(title, " "); kind {
@@ -52,14 +55,24 @@ func parseSurroundings(output string, h *Host) (s diagnosis.Surroundings) {
 				s.Manifests = append(s.Manifests, name)
 				s.OtherPod = s.OtherPod || strings.TrimSpace(text) != strings.TrimSpace(ours)
 			}
+		case "snapshots":
+			for size := range strings.FieldsSeq(text) {
+				bytes, _ := strconv.ParseInt(size, 10, 64) // stat prints only numbers
+				s.SnapshotBytes += bytes
+			}
 		case "disk":
 			disk, known := parseDisk(name, text)
+			disks[name], _ = diskroom.ParseDisk(text)
 			if known && !slices.ContainsFunc(s.Disks, func(d diagnosis.FileSystem) bool { return d.Mount == disk.Mount }) {
 				s.Disks = append(s.Disks, disk)
 			}
 		}
 	}
 	s.ImageBar = imageBarOf(kubelet, records)
+	s.Pressure = pressureOf(output, disks, h, s.SnapshotBytes)
+	if h.Want.Backup != nil {
+		s.SnapshotRoom = snapshotRoomOf(output, backup, disks[backup.Directory], disks[h.Want.Member.DataDir])
+	}
 	return s
 }
 

@@ -107,7 +107,7 @@ func crashIn(lines []string) (end string) {
 // readUnits reads the settings of the member and the result of its scheduled snapshots.
 func (c *reader) readUnits(ctx context.Context, h *Host, to *HostReadings) {
 	if facts := to.Facts.Value; facts.Installed && !facts.Unprivileged {
-		to.Settings = readingOf(readSettings(ctx, h, &to.Trial))
+		to.Settings = readingOf(readSettings(ctx, c.cluster, h, &to.Trial))
 		to.Witness = readHostWitness(ctx, h, facts)
 	}
 	if h.Remote == nil || h.Want.Backup == nil {

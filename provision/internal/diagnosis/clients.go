@@ -34,6 +34,20 @@ func (d *diagnosis) copies() {
 	}
 }
 
+// handedOutKeys reports one key, because a new CA ends all of them.
+func (d *diagnosis) handedOutKeys() {
+	at := slices.IndexFunc(d.Workstation.Copies, func(c pki.Copy) bool { return c.OpensData })
+	if at < 0 {
+		return
+	}
+	next := exportAgain(d.Workstation.Copies[at])
+	d.add(Finding{
+		Where: Cluster, Code: KeyHandedOut, Warning: true, Next: next,
+		What:   "the key that an earlier muster monitoring has written for Prometheus can read and delete all data",
+		Remedy: next.run() + ", and give the files to Prometheus; then run muster certs rotate-ca, after which the members refuse that key",
+	})
+}
+
 func (d *diagnosis) faultOf(c pki.Copy) string {
 	what := "the certificate that was exported for " + userOf(c)
 	if c.Dir != "" {

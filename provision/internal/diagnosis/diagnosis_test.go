@@ -131,7 +131,7 @@ func summary(all Findings) string {
 }
 
 func TestFindings(t *testing.T) {
-	const damage = "error: /data/member.json: the file is damaged: its checksum does not match"
+	const damage = "error: /data/member.json: the file is damaged: its checksum does not match (reason=damaged)"
 	yesterday := now.AddDate(0, 0, -1)
 	expire := func(h *Host) { waits(h); h.CertificatesExpire = yesterday }
 	move := func(h *Host) { h.PeerURL = "https://moved-" + h.Name }
@@ -156,7 +156,7 @@ func TestFindings(t *testing.T) {
 		"a host is added":     {3, []accident{func(o *Observation) { o.Hosts = append(o.Hosts, Host{Name: "d"}) }}, "cluster members-differ: apply"},
 
 		"damaged":                  {3, []accident{on("c", exits("Started", damage, "hint: replace this member", "Main process exited"))}, "c member-damaged: replace c"},
-		"damaged, in the log":      {3, []accident{on("c", exits(`{"level":"error","msg":"stopped","error":"the data of this member is corrupt: it differs"}`))}, "c member-damaged: replace c"},
+		"damaged, in the log":      {3, []accident{on("c", exits(`{"level":"error","msg":"stopped","error":"the data of this member is corrupt: it differs (reason=damaged)"}`))}, "c member-damaged: replace c"},
 		"stopped by a person":      {3, []accident{on("c", exits(damage)), on("c", stops)}, "c member-stopped: apply"},
 		"exits for another reason": {3, []accident{on("c", exits(damage, "Started", "error: bind: address already in use"))}, "c member-failing: logs c (inspection)"},
 		"has run since":            {3, []accident{on("c", exits(damage, "ready to serve client requests"))}, "c member-failing: logs c (inspection)"},

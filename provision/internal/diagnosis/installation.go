@@ -30,6 +30,10 @@ type Surroundings struct {
 	ImageBar  ImageBar `json:",omitzero"`
 	// Disks has each file system once, first that of the data.
 	Disks []FileSystem `json:",omitzero"`
+	// SnapshotBytes is the size of the scheduled snapshots, and SnapshotRoom their disk if that is known.
+	SnapshotBytes int64         `json:",omitzero"`
+	SnapshotRoom  *SnapshotRoom `json:",omitzero"`
+	Pressure      []Pressure    `json:",omitzero"`
 }
 
 // FileSystem is the one that has Dir.

@@ -73,7 +73,6 @@ const (
 	BackupNotShared     Code = "backup-not-shared"
 	CAKeyCopy           Code = "ca-key-copy"
 	NoAlerts            Code = "no-alerts"
-	NoGrowthLimit       Code = "no-growth-limit"
 	OldInstaller        Code = "old-installer"
 	SnapshotMissing     Code = "snapshot-missing"
 	SnapshotOld         Code = "snapshot-old"
@@ -89,6 +88,10 @@ const (
 	RenewalOverdue Code = "renewal-overdue"
 	CopyOutdated   Code = "export-outdated"
 	ClientExpires  Code = "client-certificate-expires"
+
+	DiskPressure   Code = "disk-pressure"
+	NoSnapshotRoom Code = "no-snapshot-room"
+	KeyHandedOut   Code = "prometheus-key-opens-data"
 
 	APIServerExpires Code = "apiserver-certificate-expires"
 )
@@ -417,6 +420,21 @@ func table() []rule {
 				Cause: "The certificate that a kube-apiserver shows to its clients ends within 30 days. kubeadm's last one year. This is a warning.",
 				Fix:   "`exec`, to renew them and restart the pods"},
 		}},
+		{find: (*diagnosis).diskPressure, kinds: []Kind{
+			{Code: DiskPressure, Effects: FailsJob,
+				Cause: "A disk with files of muster is close to the limit at which the kubelet evicts pods. This is a warning.",
+				Fix:   "Free space."},
+		}},
+		{find: (*diagnosis).snapshotRoom, kinds: []Kind{
+			{Code: NoSnapshotRoom, Effects: FailsJob,
+				Cause: "The next scheduled snapshots would not leave [enough of their disk](backup-restore.md) free, so they fail. This is a warning.",
+				Fix:   "Free space, or change `backup.directory`."},
+		}},
+		{find: (*diagnosis).handedOutKeys, hiddenBy: noCertificates, kinds: []Kind{
+			{Code: KeyHandedOut,
+				Cause: "An earlier `monitoring` has written a key that can read and delete all data, and the members trust it. This is a warning.",
+				Fix:   "`monitoring`, and give the files to Prometheus; then `certs rotate-ca`."},
+		}},
 		{find: (*diagnosis).copies, hiddenBy: noCertificates, kinds: []Kind{
 			{Code: CopyOutdated, Effects: FailsJob,
 				Cause: "An [exported certificate](certificates.md#keep-exported-certificates-valid) is due, or is from before a change of the CA. " +
@@ -472,15 +490,12 @@ func table() []rule {
 			{Code: NotChecked, Only: Doctor,
 				Cause: "A check or a measurement was not possible.",
 				Fix:   "Correct the cause, then `doctor`."},
-			{Code: NoGrowthLimit, Only: Doctor,
-				Cause: "The inventory does not decide on [`limitGrowth`](guarantees.md#a-runaway-resource). This is a warning.",
-				Fix:   "Set it."},
 			{Code: NoRemoteBackup, Only: Doctor, Effects: Ignorable,
 				Cause: "No backup is known to be off the hosts. This is a warning.",
 				Fix:   "Set `backup.to`."},
 			{Code: NoKubernetesKeys, Only: Doctor, Effects: Ignorable,
-				Cause: "The [keys of Kubernetes](kubernetes.md#save-the-keys-of-kubernetes) are not saved, so a backup does not bring it back.",
-				Fix:   "Set `kubernetes.saveKeys`, then `apply`."},
+				Cause: "The [keys of Kubernetes](kubernetes.md#save-the-keys-of-kubernetes) are not saved yet, so a backup does not bring it back.",
+				Fix:   "`apply`, when the control plane runs."},
 			{Code: CAKeyCopy, Only: Apply, Effects: Ignorable,
 				Cause: "The only copy of the CA key is on this workstation.",
 				Fix:   "Copy the certificate directory."},

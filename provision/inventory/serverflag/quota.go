@@ -5,6 +5,9 @@ import "strconv"
 // defaultQuota is that of etcd and musterd. etcd tells its quota since version 3.6.
 const defaultQuota = 2 << 30
 
+// Compaction is the flag that says how much history a member keeps.
+const Compaction = "auto-compaction-retention"
+
 // LimitGrowth is the flag of musterd that the inventory key limitGrowth sets.
 const LimitGrowth = "limit-growth"
 

@@ -2,6 +2,7 @@ package inventories
 
 import (
 	"errors"
+	"net/netip"
 	"os"
 	"slices"
 
@@ -24,20 +25,49 @@ func Complete(cluster *inventory.Cluster, failure error) *Completion {
 	if !errors.As(failure, &found) || slices.ContainsFunc(found.Problems, func(p provision.PreflightProblem) bool { return found.Interfaces[p.Host] == "" }) {
 		return nil
 	}
+	return completion(cluster, func(text []byte, i int, h inventory.Host) (_ []byte, added string, err error) {
+		address := found.InternalAddresses[h.Name]
+		if address == "" {
+			return text, "", nil
+		}
+		text, err = cluster.AddInternalAddress(text, i, address)
+		return text, h.Name + ": " + address + " on " + found.Interfaces[h.Name], err
+	})
+}
+
+// WithMetricsAddresses returns the inventory in which each host serves its metrics where it serves its clients; nil if
+// the file cannot be changed.
+func WithMetricsAddresses(cluster *inventory.Cluster) *Completion {
+	return completion(cluster, func(text []byte, i int, h inventory.Host) (_ []byte, added string, err error) {
+		if h.Server.MetricsAddress != "" {
+			return text, "", nil
+		}
+		address := h.ClientHost()
+		if _, err := netip.ParseAddr(address); err != nil { // nothing listens on a name
+			address = "0.0.0.0"
+		}
+		text, err = cluster.AddMetricsAddress(text, i, address)
+		return text, h.Name + ": " + address, err
+	})
+}
+
+func completion(cluster *inventory.Cluster, add func(text []byte, i int, h inventory.Host) ([]byte, string, error)) *Completion {
 	c := &Completion{file: cluster.File()}
 	info, err := os.Stat(c.file)
 	if err != nil || c.file == StdinName || !info.Mode().IsRegular() || info.Mode()&0o200 == 0 {
 		return nil
 	}
-	c.text, err = os.ReadFile(c.file)
-	for i, h := range cluster.Hosts {
-		if address := found.InternalAddresses[h.Name]; address != "" && err == nil {
-			c.text, err = cluster.AddInternalAddress(c.text, i, address)
-			c.Added = append(c.Added, h.Name+": "+address+" on "+found.Interfaces[h.Name])
-		}
-	}
-	if err != nil {
+	if c.text, err = os.ReadFile(c.file); err != nil {
 		return nil
+	}
+	for i, h := range cluster.Hosts {
+		var added string
+		if c.text, added, err = add(c.text, i, h); err != nil {
+			return nil
+		}
+		if added != "" {
+			c.Added = append(c.Added, added)
+		}
 	}
 	return c
 }

@@ -43,7 +43,7 @@ func (s Starter) Render() ([]byte, error) {
 		starter.Controllers[i].Name = fmt.Sprintf("controller-%d", i)
 	}
 	shareLogin(&starter)
-	if starter.CompressLog = s.ServerBinary == ""; !starter.CompressLog {
+	if s.ServerBinary != "" {
 		// The inventory may be written to another directory.
 		if starter.ServerBinary, err = filepath.Abs(s.ServerBinary); err != nil {
 			return nil, err

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// compactorKey is the key that kube-apiserver must write before it compacts.
-	compactorKey = "compact_rev_key"
+	// CompactorKey is the key that kube-apiserver must write before it compacts.
+	CompactorKey = "compact_rev_key"
 	// maxCompactorTxn bounds that transaction in bytes. The value is a revision.
 	maxCompactorTxn = 256
 )
@@ -25,7 +25,7 @@ type NoSpaceProposer interface {
 // exemptFromQuota reports whether r is the write of kube-apiserver's compactor, and this member
 // accepts that write without space. r may be nil.
 func (a *api) exemptFromQuota(r *pb.TxnRequest) bool {
-	if a.compactor == nil || len(r.GetSuccess()) != 1 || string(r.GetSuccess()[0].GetRequestPut().GetKey()) != compactorKey {
+	if a.compactor == nil || len(r.GetSuccess()) != 1 || string(r.GetSuccess()[0].GetRequestPut().GetKey()) != CompactorKey {
 		return false
 	}
 	writes := func(op *pb.RequestOp) bool { return op.GetRequestRange() == nil }

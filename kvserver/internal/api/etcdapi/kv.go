@@ -159,20 +159,8 @@ func (s *kvService) Compact(ctx context.Context, r *pb.CompactionRequest) (*pb.C
 // removeCompacted removes, on this member, what compactions have made unreadable.
 func (a *api) removeCompacted(ctx context.Context) error {
 	defer a.load.Hurry()()
-	for done := false; !done; {
-		err := ctx.Err()
-		if err == nil {
-			done, err = a.store.Space().ScrubStep(ctx, removalBatch)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return a.store.Space().Scrub(ctx)
 }
-
-// removalBatch is how much history one step removes.
-const removalBatch = 50_000
 
 // headed is a response with a header.
 type headed interface {

@@ -65,10 +65,17 @@ func (a *api) fits(cost int64) bool {
 	if cost == 0 || a.limits.QuotaBytes < 0 {
 		return true
 	}
+	used := a.store.Space().InUse()
+	if used >= a.limits.QuotaBytes/4*3 {
+		select {
+		case a.nearQuota <- struct{}{}:
+		default:
+		}
+	}
 	if a.growth != nil {
 		cost -= a.growth.Excused()
 	}
-	return a.store.Space().InUse()+cost < a.limits.QuotaBytes
+	return used+cost < a.limits.QuotaBytes
 }
 
 // settleSpace purges compacted history, so that only readable data counts as in use.

@@ -161,6 +161,7 @@ func (m *Machine) applyStep(g *generation, entries []Entry, wanted func(id uint6
 	m.operations.Puts.Add(s.puts)
 	m.operations.Deletes.Add(s.deletes)
 	m.operations.Txns.Add(s.txns)
+	m.clientCompactions.Add(s.clientCompactions)
 	return s.outcomes, nil
 }
 
@@ -183,7 +184,7 @@ type step struct {
 }
 
 // counted are the operations of a step.
-type counted struct{ puts, deletes, txns int64 }
+type counted struct{ puts, deletes, txns, clientCompactions int64 }
 
 func newStep(w *mvcc.Writer, current state, wanted func(id uint64) bool) *step {
 	s := &step{w: w, state: current, wanted: wanted, leases: leaseWriter{batch: w.Batch(), charge: w.Charge}}
@@ -319,6 +320,9 @@ func (s *step) keyRequest(r *pb.InternalRaftRequest, who auth.Identity, want boo
 	default:
 		if err := s.w.Compact(r.Compaction.Revision); err != nil {
 			return nil, err
+		}
+		if r.ID != ownCompaction {
+			s.clientCompactions++
 		}
 		return &pb.CompactionResponse{Header: s.header()}, nil
 	}

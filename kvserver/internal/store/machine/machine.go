@@ -65,7 +65,8 @@ type Machine struct {
 	state      atomic.Pointer[state]
 	stores     stores
 
-	receipts receipts
+	receipts          receipts
+	clientCompactions atomic.Int64
 }
 
 // Open opens the machine in dir, which it makes and locks against other

@@ -86,6 +86,17 @@ func (s Space) ScrubStep(ctx context.Context, limit int) (done bool, err error) 
 	return g.store.ScrubStep(ctx, limit)
 }
 
+// Scrub removes all versions that compactions have made unreadable, without a pause.
+func (s Space) Scrub(ctx context.Context) error {
+	const versionsOfStep = 50_000
+	for ctx.Err() == nil {
+		if done, err := s.ScrubStep(ctx, versionsOfStep); done || err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
 // NumberStep is mvcc.Store.NumberStep.
 func (s Space) NumberStep(ctx context.Context) (done bool, err error) {
 	s.m.purging.Lock()

@@ -45,9 +45,6 @@ func (s *State) Preflight(ctx context.Context) error {
 	if err := s.CheckOutcome(ctx, NewData{}); err != nil {
 		return err
 	}
-	if err := s.surveyor().warnOfSnapshotRoom(ctx); err != nil {
-		return err
-	}
 	if err := s.surveyor().unlessHookOpens(s.surveyor().checkBackupDir(ctx)); err != nil {
 		return err
 	}

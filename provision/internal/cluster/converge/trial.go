@@ -74,11 +74,13 @@ func (s surveyor) tryServer(ctx context.Context, h *engine.Host) (*semver.Versio
 	return version, cmp.Or(err, program.Remove(ctx))
 }
 
-// try passes the flags that the member gets. Those of a pod depend on the version.
+// try passes the flags that the member gets. Some depend on the version.
 func (s surveyor) try(ctx context.Context, h *engine.Host, program etcdbinary.Program) (_ *semver.Version, err error) {
 	parse := templates.ReadUnit
 	if h.Unit().IsPod() {
 		parse = templates.ReadPod
+	}
+	if h.Unit().IsPod() || h.Server.Binary != "" {
 		if s.etcds[h.Name], err = program.Version(ctx, nil); err != nil {
 			return nil, err
 		}

@@ -14,9 +14,7 @@ image_rules() (
 	flags=$(image_flags)
 	printf '\nmuster kubelet\n'
 	image_settings "$flags"
-	root=$(echo "$flags" | grep -oE -e '--root-dir[= ][^ "]+' | tail -n 1)
-	root=${root#--root-dir?}
-	records=${root:-/var/lib/kubelet}/image_manager
+	records=$(image_root "$flags")/image_manager
 	[ -d "$records" ] && id=$(image_id "$1") && [ -n "$id" ] || exit 0
 	begun=$(image_record "$records/pulling" "$1") ended=$(image_record "$records/pulled" "$id")
 	if { [ -e "$begun" ] || [ -e "$ended" ]; } && ! grep -qs '"nodePodsAccessible": *true' "$ended"; then

@@ -7,9 +7,15 @@
 		fi
 	done
 	shift 4
+	if [ -n "${4-}" ]; then
+		printf '\nmuster snapshots\n'
+		stat -c %s -- "$4/$1"-????????T??????Z-r*.db "$4/$1"-????????T??????Z-r*.db.age 2>/dev/null
+	fi
+	shift
 	for dir in "$@"; do
-		[ -d "$dir" ] || continue
 		printf '\nmuster disk %s\n' "$dir"
+		[ "$dir" != "${3-}" ] || while [ -n "${dir%/*}" ] && [ ! -d "$dir" ]; do dir=${dir%/*}; done
+		[ -d "$dir" ] || continue
 		df -Pk "$dir" 2>/dev/null
 		df -Pi "$dir" 2>/dev/null
 	done

@@ -53,7 +53,7 @@ end of text|/etc/systemd/system/musterd.service
 data|filled
 sync|65536 bytes (66 kB, 64 KiB) copied, 0.016 s, 4.1 MB/s
 record|{"cluster":"prod","token":"t","member":"controller-0","dataDir":"/var/lib/muster","ca":"ab","clusterID":"c1"}
-restart|yes
+restart|https://c:2379 http://m:2381
 clock|1700000000600000000
 `
 
@@ -82,8 +82,8 @@ func TestParseFacts(t *testing.T) {
 		},
 		Free: map[string]int64{"data": 15008836 << 10}, Data: DataFilled, DataDiskBytes: 20509264 << 10, Sync: time.Millisecond,
 		Record:         Record{Cluster: "prod", Token: "t", Member: "controller-0", DataDir: "/var/lib/muster", CA: "ab", ClusterID: "c1"},
-		RestartPending: true,
-		ClockOffset:    450 * time.Millisecond, ClockError: 50 * time.Millisecond,
+		RestartPending: true, Serving: Endpoints{"https://c:2379", "http://m:2381"},
+		ClockOffset: 450 * time.Millisecond, ClockError: 50 * time.Millisecond,
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("facts\n%+v\nwant\n%+v", got, want)

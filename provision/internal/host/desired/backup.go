@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"muster/provision/inventory"
+	"muster/provision/onhost/diskroom"
 	"muster/templates"
 )
 
@@ -20,7 +21,7 @@ const oneshotRestarts = 244
 
 func backupFor(cluster *inventory.Cluster, h inventory.Host, at places) (*Backup, error) {
 	b := cluster.Backup
-	if b == nil {
+	if !b.IsScheduled() {
 		return nil, nil
 	}
 	in := func(file string) string { return path.Join(at.pki, file) }
@@ -37,6 +38,9 @@ func backupFor(cluster *inventory.Cluster, h inventory.Host, at places) (*Backup
 			{Flag: "data-dir", Value: h.Server.DataDir},
 			{Flag: "keep", Value: strconv.Itoa(b.Keep)},
 		},
+	}
+	if percent := b.MinFreePercent; percent != nil && *percent != diskroom.DefaultPercent {
+		units.Args = append(units.Args, templates.Argument{Flag: "min-free-percent", Value: strconv.Itoa(int(*percent))})
 	}
 	if b.Recipient != "" {
 		units.Args = append(units.Args, templates.Argument{Flag: "recipient", Value: b.Recipient})

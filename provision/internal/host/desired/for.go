@@ -124,7 +124,7 @@ func For(cluster *inventory.Cluster, bundle pki.Bundle, known Known) ([]Host, er
 		if cluster.Topology == inventory.Stacked {
 			want, err = stackedFor(cluster, h, bundle, pairs, bootstrap, guard, known)
 		} else {
-			want, err = externalFor(cluster, h, bundle, pairs, bootstrap, guard, known.Systems[h.Name])
+			want, err = externalFor(cluster, h, bundle, pairs, bootstrap, guard, known)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("determine the configuration of %s: %w", h.Name, err)
@@ -167,8 +167,8 @@ func Certificates(cluster *inventory.Cluster) pki.Spec {
 	return spec
 }
 
-func externalFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle, pairs pki.HostPairs, bootstrap Bootstrap, guard string, system System) (Host, error) {
-	at := placesOf(cluster.Instance)
+func externalFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle, pairs pki.HostPairs, bootstrap Bootstrap, guard string, known Known) (Host, error) {
+	at, system := placesOf(cluster.Instance), known.Systems[h.Name]
 	at.system = system
 	programs := at.programs(h)
 	unit, err := templates.MusterdUnit{
@@ -180,7 +180,7 @@ func externalFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle
 		Environment: at.paths.Environment,
 		DataDir:     h.Server.DataDir,
 		Guard:       guard,
-		Args:        arguments(cluster, h, bootstrap, at.pki),
+		Args:        arguments(cluster, h, bootstrap, at.pki, known.hasExperimentalFlags(h)),
 		Variables:   archiveVariables(cluster),
 		Writes:      archiveDirectories(cluster),
 		Resources:   resourcesOf(h),
@@ -279,13 +279,17 @@ func serverFiles(cluster *inventory.Cluster, files []File) []string {
 // arguments returns the server's command line. What muster decides comes
 // first, in the order of etcd's documentation; the inventory's own flags
 // follow by name.
-func arguments(cluster *inventory.Cluster, h inventory.Host, bootstrap Bootstrap, pkiDir string) []templates.Argument {
+func arguments(cluster *inventory.Cluster, h inventory.Host, bootstrap Bootstrap, pkiDir string, experimental bool) []templates.Argument {
 	args := ownArguments(h, pkiDir, []templates.Argument{
 		{Flag: "initial-cluster", Value: bootstrap.InitialCluster},
 		{Flag: "initial-cluster-token", Value: cluster.Token},
 		{Flag: "initial-cluster-state", Value: bootstrap.State},
 	})
-	return slices.Concat(args, archiveArguments(cluster, pkiDir), flagArguments(h.Server.Flags))
+	flags := h.Server.Flags
+	if h.Server.Binary != "" { // musterd compares its data all the time
+		flags = withDefaults(h, experimental, corruptionCheck)
+	}
+	return slices.Concat(args, archiveArguments(cluster, pkiDir), flagArguments(flags))
 }
 
 // ownArguments are those that muster decides. The founding ones are told apart,

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"strings"
 
 	"muster/pki"
 	"muster/provision/internal/host/hostdata"
@@ -108,30 +107,6 @@ func imageWatcherFiles() []File {
 	}
 }
 
-// renamedFlags are those that kubeadm sets for etcd 3.6 and later, and before.
-var renamedFlags = []struct{ now, before templates.Argument }{
-	{
-		templates.Argument{Flag: "feature-gates", Value: "InitialCorruptCheck=true"},
-		templates.Argument{Flag: "experimental-initial-corrupt-check", Value: "true"},
-	}, {
-		templates.Argument{Flag: "watch-progress-notify-interval", Value: "5s"},
-		templates.Argument{Flag: "experimental-watch-progress-notify-interval", Value: "5s"},
-	},
-}
-
-func (k Known) hasExperimentalFlags(h inventory.Host) bool {
-	if experimental, asked := k.ExperimentalFlags[h.Name]; asked {
-		return experimental
-	}
-	manifest := k.Manifests[h.Name]
-	for _, f := range renamedFlags {
-		if _, listed := h.Server.Flags[f.before.Flag]; h.Server.Binary != "" && !listed && strings.Contains(manifest, "--"+f.before.Flag+"=") {
-			return true
-		}
-	}
-	return false
-}
-
 // podArguments returns the flags that kubeadm gives its etcd, and those of the
 // inventory. A flag that etcd sets so by itself is left out, as kubeadm does.
 func podArguments(cluster *inventory.Cluster, h inventory.Host, bootstrap Bootstrap, experimental bool) []templates.Argument {
@@ -143,17 +118,6 @@ func podArguments(cluster *inventory.Cluster, h inventory.Host, bootstrap Bootst
 		founding = append(founding, templates.Argument{Flag: "initial-cluster-token", Value: cluster.Token})
 	}
 	flags := map[string]string{"snapshot-count": "10000"}
-	for _, f := range renamedFlags {
-		_, hasNew := h.Server.Flags[f.now.Flag]
-		_, hasOld := h.Server.Flags[f.before.Flag]
-		switch {
-		case h.Server.Binary != "" && (hasNew || hasOld): // etcd 3.6 refuses both spellings together
-		case experimental:
-			flags[f.before.Flag] = f.before.Value
-		default:
-			flags[f.now.Flag] = f.now.Value
-		}
-	}
-	maps.Copy(flags, h.Server.Flags)
+	maps.Copy(flags, withDefaults(h, experimental, renamedFlags...))
 	return slices.Concat(ownArguments(h, stackedPKI, founding), archiveArguments(cluster, stackedPKI), flagArguments(flags))
 }

@@ -18,7 +18,7 @@ func TestStackedIsKubeadms(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cluster := load(t, "cluster: kubernetes\ntopology: stacked\ncontrollers: [192.0.2.10]\n")
+	cluster := load(t, "cluster: kubernetes\ntopology: stacked\ncontrollers: [192.0.2.10]\nlimitGrowth: false\ncompressLog: false\n")
 	const image = "registry.k8s.io/etcd:3.6.8-0"
 	hosts, err := For(cluster, fakeBundle("controller-0"), Known{Images: map[string]string{"controller-0": image}})
 	if err != nil {

@@ -1,6 +1,10 @@
 package hostdata
 
-import _ "embed"
+import (
+	_ "embed"
+
+	"muster/provision/onhost/diskroom"
+)
 
 // ImageFunctions are the functions for container images. Those of the server are
 // told by the repository of their name.
@@ -27,6 +31,7 @@ import _ "embed"
 //
 // ctr unpacks an image for its own default snapshotter, which the host may lack. The runtime then unpacks it
 // for the snapshotter of the kubelet when it creates the container.
-//
+var ImageFunctions = diskroom.KubeletFunctions + imageSource
+
 //go:embed scripts/image.sh
-var ImageFunctions string
+var imageSource string

@@ -16,7 +16,7 @@ import (
 // wanted is what a host of a cluster of one should have.
 func wanted(t *testing.T, extra string) desired.Host {
 	t.Helper()
-	cluster, _, err := inventory.Load("inventory.yaml", strings.NewReader("cluster: prod\ncontrollers: [10.0.0.1]\n"+extra))
+	cluster, _, err := inventory.Load("inventory.yaml", strings.NewReader("cluster: prod\ncontrollers: [10.0.0.1]\nbackup: {schedule: never}\n"+extra))
 	if err != nil {
 		t.Fatal(err)
 	}

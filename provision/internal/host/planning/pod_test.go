@@ -14,7 +14,7 @@ import (
 
 func wantedPod(t *testing.T) desired.Host {
 	t.Helper()
-	cluster, _, err := inventory.Load("inventory.yaml", strings.NewReader("cluster: prod\ntopology: stacked\ncontrollers: [10.0.0.1]\n"))
+	cluster, _, err := inventory.Load("inventory.yaml", strings.NewReader("cluster: prod\ntopology: stacked\ncontrollers: [10.0.0.1]\nbackup: {schedule: never}\n"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -66,7 +66,6 @@ func Examine(ctx context.Context, r *converge.State, status Status) (*Report, er
 	if len(r.Findings.With(diagnosis.KubernetesKeysDiffer)) == 0 {
 		d.report.Warnings = append(d.report.Warnings, unlessIgnored(r.Cluster, kubernetesKeys(r.Cluster))...)
 	}
-	d.growthLimit()
 	d.judgeMeasurements()
 	return &d.report, ctx.Err()
 }

@@ -28,7 +28,7 @@ func OpenPoints(c *inventory.Cluster, expires time.Time, renewalAdvice string) d
 func remoteBackup(c *inventory.Cluster) diagnosis.Findings {
 	const fix = "set backup.to in the inventory, and run muster apply"
 	switch {
-	case c.Backup == nil:
+	case !c.Backup.IsScheduled() && (c.Backup == nil || c.Backup.To == ""):
 		return diagnosis.Findings{openPoint(diagnosis.NoRemoteBackup, "the inventory has no backup", fix)}
 	case c.Backup.To == "":
 		return diagnosis.Findings{openPoint(diagnosis.NoRemoteBackup, "no backup is off the hosts: their snapshots are lost with them", fix)}
@@ -40,16 +40,11 @@ func remoteBackup(c *inventory.Cluster) diagnosis.Findings {
 }
 
 func kubernetesKeys(c *inventory.Cluster) diagnosis.Findings {
-	const what = "a backup does not bring Kubernetes back without its CAs, the key of its service accounts and its encryption keys"
-	switch {
-	case len(c.Resources()) > 0 || c.Topology != inventory.Stacked && len(c.APIServers()) == 0:
-	case !kubekeys.Wanted(c):
-		return diagnosis.Findings{openPoint(diagnosis.NoKubernetesKeys, what,
-			"set kubernetes.saveKeys in the inventory and run muster apply ("+c.PKI.Dir+" then opens every Secret), or copy those keys yourself")}
-	case !kubekeys.Exist(c):
-		return diagnosis.Findings{openPoint(diagnosis.NoKubernetesKeys, "the keys of Kubernetes are not saved yet", "when the control plane runs, run muster apply")}
+	if !kubekeys.Wanted(c) || kubekeys.Exist(c) {
+		return nil
 	}
-	return nil
+	const what = "the keys of Kubernetes are not saved yet"
+	return diagnosis.Findings{openPoint(diagnosis.NoKubernetesKeys, what, "when the control plane runs, run muster apply")}
 }
 
 func openPoint(code diagnosis.Code, what, fix string) diagnosis.Finding {

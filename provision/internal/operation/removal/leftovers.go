@@ -24,7 +24,17 @@ type leftovers struct {
 	// working are the files of interrupted operations, and moved the other directories of interrupted moves.
 	working []string
 	moved   []hostdata.Dir
-	kept    []hostdata.Kept
+	// snapshots are the scheduled ones that are deleted, with their manifests.
+	snapshots []string
+	kept      []hostdata.Kept
+}
+
+func (l leftovers) snapshotsText() string {
+	var dirs []string
+	for _, file := range l.snapshots {
+		dirs = append(dirs, path.Dir(file))
+	}
+	return "scheduled snapshots in " + strings.Join(unique(dirs), ", ")
 }
 
 // findLeftovers changes nothing.
@@ -116,8 +126,10 @@ func (r *Removal) snapshotDirectories(h *engine.Host) []string {
 // snapshotNames follows the name of the cluster. It matches no snapshot of a cluster with a longer name.
 const snapshotNames = "-????????T??????Z-r*"
 
+// snapshotScript tells the files of the member $3 from those of others, which a shared directory has.
 const snapshotScript = `for file in "$1/$2"` + snapshotNames + ` "$1/.$2.part" "$1/.$2.part.age.part" "$1/.$2.sent.json"; do
-	[ ! -e "$file" ] || printf '%s\n' "$file"
+	[ -e "$file" ] || continue
+	if [ ! -e "${file%.json}.json" ] || grep -qF "\"member\": \"$3\"" "${file%.json}.json"; then echo "own $file"; else echo "other $file"; fi
 done`
 
 // snapshotLimit ends the wait for a file server.
@@ -126,12 +138,18 @@ const snapshotLimit = 20 * time.Second
 func (r *Removal) findSnapshots(ctx context.Context, h *engine.Host, dir string, l *leftovers) {
 	ctx, cancel := context.WithTimeout(ctx, h.Remote.Limit(snapshotLimit))
 	defer cancel()
-	result, err := h.Remote.Run(ctx, remote.Command{Label: "list the scheduled snapshots", Script: snapshotScript, Args: []string{dir, r.Cluster.Name}})
+	result, err := h.Remote.Run(ctx, remote.Command{
+		Label: "list the scheduled snapshots", Script: snapshotScript,
+		Args: []string{dir, r.Cluster.Name, h.Name},
+	})
 	count := 0
-	for _, file := range lines(result.Stdout) {
-		if strings.HasPrefix(path.Base(file), ".") {
+	for _, line := range lines(result.Stdout) {
+		switch whose, file, _ := strings.Cut(line, " "); {
+		case strings.HasPrefix(path.Base(file), "."):
 			l.working = append(l.working, file)
-		} else if path.Ext(file) != ".json" {
+		case r.Host != "" && whose == "own": // after a reset they may be all that is left of the cluster
+			l.snapshots = append(l.snapshots, file)
+		case path.Ext(file) != ".json":
 			count++
 		}
 	}
@@ -174,6 +192,11 @@ func (r *Removal) removeLeftovers(ctx context.Context, h *engine.Host) error {
 	r.keep(h, l)
 	if len(l.working) > 0 {
 		if err := remove(ctx, h, "removed the working files "+strings.Join(l.working, ", "), l.working...); err != nil {
+			return err
+		}
+	}
+	if len(l.snapshots) > 0 {
+		if err := remove(ctx, h, "removed the "+l.snapshotsText(), l.snapshots...); err != nil {
 			return err
 		}
 	}

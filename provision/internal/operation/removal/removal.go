@@ -158,6 +158,9 @@ func (r *Removal) describe(h *engine.Host) []string {
 		lines = append(lines, d.Path+" with the data of an interrupted move")
 	}
 	lines = append(lines, r.leftovers[h.Name].working...)
+	if l := r.leftovers[h.Name]; len(l.snapshots) > 0 {
+		lines = append(lines, "the "+l.snapshotsText())
+	}
 	if h.Facts.Record != (actual.Record{}) {
 		lines = append(lines, h.Want.Paths.Record)
 	}

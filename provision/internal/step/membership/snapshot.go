@@ -85,7 +85,7 @@ func (c *Cluster) Save(ctx context.Context, place snapshot.Place) (*snapshot.Sav
 // SaveFrom is Save with the hosts to ask, in their order.
 func (c *Cluster) SaveFrom(ctx context.Context, place snapshot.Place, hosts ...*engine.Host) (*snapshot.Saved, error) {
 	wanted := strings.HasSuffix(place.File, snapshot.EncryptedSuffix)
-	if place.File == "" || wanted {
+	if !place.Unencrypted && (place.File == "" || wanted) { // other files are those that an operation goes on with
 		place.Recipient = cmp.Or(place.Recipient, c.Run.Cluster.Backup.EncryptTo())
 	}
 	if wanted && place.Recipient == "" {

@@ -144,7 +144,7 @@ func (s *Saved) Save(ctx context.Context, store *pki.Store, v Version) error {
 func (s *Saved) Files() (files []pki.File, err error) {
 	if s.Current == nil {
 		return nil, hint.Add(fmt.Errorf("%s has %w", filepath.Join(s.cluster.PKI.Dir, Folder(s.cluster)), ErrNone),
-			"get the current directory; muster apply saves the keys of a running control plane if the inventory has kubernetes.saveKeys")
+			"get the current directory; muster apply saves the keys of a running control plane, unless kubernetes.saveKeys is false")
 	}
 	set := s.Current.completed(s.listed)
 	if set[Encryption], err = s.Encryption(); err != nil {

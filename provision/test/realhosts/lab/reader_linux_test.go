@@ -107,7 +107,7 @@ const installWithBackup = `muster init root@10.240.0.1{0,1,2}
 muster apply --yes
 muster ctl -- put greeting hello
 muster exec controller-0 -- chown muster /mnt/backup
-sed -i 's|# to: .*|to: /mnt/backup|' muster.yaml`
+echo 'backup: {to: /mnt/backup}' >>muster.yaml`
 
 const etcdCertificates = `mkdir etcd; cd etcd
 new() { openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 3650 -subj "/CN=etcd-$1" -keyout "$1.key" -out "$1.crt" "${@:2}"; }

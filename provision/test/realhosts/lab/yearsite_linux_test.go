@@ -88,10 +88,10 @@ func (s *site) endpoints() []string {
 // install takes steps 1 and 3 of the tutorial, and returns what the first apply has printed.
 func (s *site) install(schedule, settings string) string {
 	s.sh(`muster init --apiserver 10.240.0.10 root@10.240.0.1{0,1,2}
-sed -i 's|schedule: daily|schedule: "` + schedule + `"|; /^quota/d; /^limitGrowth/d' muster.yaml`)
+sed -i /^quota/d muster.yaml`)
+	settings += fmt.Sprintf("backup:\n  schedule: %q\n  # to: LATER\n", schedule)
 	if s.server == "etcd" {
-		s.sh("sed -i /^compressLog/d muster.yaml")
-		settings += "server: {binary: /root/etcd}\n"
+		settings += "server: {binary: /root/etcd, metricsAddress: 0.0.0.0}\n"
 	}
 	s.operator.Write("/root/settings", settings)
 	printed := s.sh("cat /root/settings >>muster.yaml; muster apply --yes")

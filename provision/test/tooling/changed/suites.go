@@ -27,7 +27,7 @@ var builds = map[string][]string{
 
 // reads has the prefixes of the files of other directories that a suite reads. The empty prefix is that of all files.
 var reads = map[string][]string{
-	"cmd/muster":                             {"README.md", "docs/commands.md", "docs/security.md"},
+	"cmd/muster":                             {"README.md", "docs/commands.md", "docs/inventory.md", "docs/security.md"},
 	"cmd/musterd":                            {"docs/musterd.md"},
 	"docs/section":                           {""},
 	"provision/test/tooling/changed":         {""},

@@ -1,22 +1,3 @@
-image_flags() {
-	# shellcheck disable=SC2009 # it selects by ID
-	ps -C kubelet -o pid=,args= 2>/dev/null | grep "^ *$(systemctl show -p MainPID --value kubelet 2>/dev/null) " ||
-		cat /var/lib/kubelet/kubeadm-flags.env 2>/dev/null
-}
-image_settings() (
-	config=/var/lib/kubelet/config.yaml dropins='' last=''
-	for word in $1; do
-		case "$last $word" in
-		'--config '* | *' --config='*) config=${word#--config=} ;;
-		'--config-dir '* | *' --config-dir='*) dropins=${word#--config-dir=} ;;
-		esac
-		last=$word
-	done
-	for file in /var/lib/kubelet/instance-config.yaml "$config" ${dropins:+"$dropins"/*.conf}; do
-		cat "$file" 2>/dev/null || continue
-		printf '\n%s\n' ---
-	done
-)
 image_socket() (
 	flags=$(image_flags) || true
 	{ image_settings "$flags"; echo "$flags"; } |

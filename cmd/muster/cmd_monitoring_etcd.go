@@ -1,0 +1,108 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/monitoring"
+	"muster/pki"
+	"muster/provision/hint"
+	"muster/provision/inventory"
+	"muster/templates"
+)
+
+// needsMetricsPort reports a server that gives every key of its CA access to all data.
+func needsMetricsPort(cluster *inventory.Cluster) bool {
+	return slices.ContainsFunc(cluster.Hosts, runsAnotherServer)
+}
+
+func metricsTarget(h inventory.Host) string {
+	address := h.Server.MetricsAddress
+	if net.ParseIP(address).IsUnspecified() {
+		address = h.ClientHost()
+	}
+	return net.JoinHostPort(address, strconv.Itoa(h.Server.MetricsPort))
+}
+
+// openMetricsPorts offers to write the missing metrics addresses, and returns the clusters as they are then.
+func (a *app) openMetricsPorts(ctx context.Context, clusters []*inventory.Cluster, yes bool) ([]*inventory.Cluster, error) {
+	const exposes = "everybody who reaches that port can read the metrics and the health of the member, but no key or value"
+	written := false
+	for _, cluster := range clusters {
+		isClosed := func(h inventory.Host) bool { return h.Server.MetricsAddress == "" }
+		if !needsMetricsPort(cluster) || !slices.ContainsFunc(cluster.Hosts, isClosed) {
+			continue
+		}
+		cause := fmt.Errorf("Prometheus cannot reach the metrics port of cluster %s, and with etcd a key would open all data", cluster.Name)
+		refusal := hint.Add(cause, "set server.metricsAddress in the inventory and run muster apply; "+exposes)
+		completed := inventories.WithMetricsAddresses(cluster)
+		if completed == nil {
+			return nil, refusal
+		}
+		if !yes && !a.canPrompt() {
+			return nil, hint.Add(cause, "pass --yes to write server.metricsAddress to the inventory, and run muster apply; "+exposes)
+		}
+		fmt.Fprintf(a.err, "with etcd, Prometheus needs the metrics port of cluster %s at these addresses; %s:\n  %s\n",
+			cluster.Name, exposes, strings.Join(completed.Added, "\n  "))
+		if !yes {
+			if agreed, _ := a.askYes(ctx, fmt.Sprintf("Write them to %s as server.metricsAddress? [y/N] ", cluster.File())); !agreed {
+				return nil, refusal
+			}
+		}
+		if err := completed.Save(); err != nil {
+			return nil, err
+		}
+		fmt.Fprintf(a.err, "wrote them to %s; run muster apply, which restarts the members one at a time\n", cluster.File())
+		written = true
+	}
+	if written {
+		return a.loadInventories(inventory.WithoutSSH())
+	}
+	return clusters, nil
+}
+
+// unwatched has the subjects of the rules that need musterd.
+const unwatched = "free disk space, the certificates of other clients, late watches, " +
+	"members with other data unless they raise CORRUPT, failed uploads of snapshots (muster status has them), " +
+	"and an alarm while no client writes; before etcd 3.7 also slow writes"
+
+// exportWithoutKey gives the rules the end of the first certificate, and deletes the files of an earlier export.
+func (a *app) exportWithoutKey(
+	ctx context.Context, store *pki.Store, m *templates.MonitoredCluster, first pki.Certificate, to pki.Destination,
+) error {
+	for _, name := range []string{monitoringClient + ".key", monitoringClient + ".crt", "ca.crt"} {
+		err := os.Remove(filepath.Join(to.Dir, name))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("delete the earlier certificates for Prometheus: %w", err)
+		}
+		if err == nil && name == monitoringClient+".key" {
+			fmt.Fprintf(a.err, "warning: Prometheus no longer gets a key for cluster %s, so its job has changed\n"+
+				"hint: on the server, take the job muster-%[1]s from %s again, and delete the directory %[1]s\n", m.Name, monitoring.Jobs)
+		}
+	}
+	if err := os.MkdirAll(filepath.Dir(to.Dir), 0o755); err != nil {
+		return fmt.Errorf("write the monitoring files: %w", err)
+	}
+	if !m.Etcd || first.NotAfter.IsZero() {
+		return nil
+	}
+	fmt.Fprintf(a.err, "note: etcd has no metrics for these, so cluster %s has no alert and no panel for them: %s\n", m.Name, unwatched)
+	m.CertificatesEnd = first.NotAfter
+	if due := first.NotAfter.Add(-m.CertificateLifetime / 3); due.After(time.Now()) { // otherwise a new export would not help
+		to.RenewAt = due
+	}
+	if err := store.NoteRules(ctx, first.Path, to); err != nil {
+		fmt.Fprintf(a.err, "warning: status cannot tell when the alerts have an outdated date: %v\n", err)
+	}
+	return nil
+}

@@ -1,0 +1,63 @@
+package overload
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+
+	"muster/kvserver/test/support/processes"
+)
+
+// The writes go through each member in turn, so that none may take the compaction of another for that of a client.
+func TestOldVersionsDoNotFillTheQuota(t *testing.T) {
+	const quota, valueBytes = 16 << 20, 32 << 10
+	const nearQuota = quota / valueBytes * 3 / 4
+	for name, c := range map[string]struct {
+		writes int
+		// first is what a client has done before.
+		first     func(*clientv3.Client) error
+		compacted bool
+	}{
+		"far from the quota": {writes: nearQuota - 20},
+		"twice the quota":    {writes: 2 * quota / valueBytes, compacted: true},
+		"beside a client that compacts": {writes: nearQuota + 60, first: func(client *clientv3.Client) error {
+			_, err := client.Compact(t.Context(), 1)
+			return err
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ctx := t.Context()
+			cluster := processes.StartCluster(t, processes.Musterd(t), 3, fmt.Sprint("--quota-backend-bytes=", quota), "--limit-growth", "--compact-near-quota")
+			var clients []*clientv3.Client
+			for _, m := range cluster.Members {
+				client, err := clientv3.New(clientv3.Config{Endpoints: []string{m.ClientURL}, Logger: zap.NewNop()})
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer client.Close()
+				clients = append(clients, client)
+			}
+			if c.first != nil {
+				if err := c.first(clients[0]); err != nil {
+					t.Fatal(err)
+				}
+			}
+			events := clients[1].Watch(ctx, "leader", clientv3.WithRev(2))
+			for i := range c.writes {
+				put, err := clients[i*3/c.writes].Put(ctx, "leader", strings.Repeat("x", valueBytes))
+				if err != nil {
+					t.Fatalf("write %d: %v", i, err)
+				}
+				if got := <-events; len(got.Events) != 1 || got.Events[0].Kv.ModRevision != put.Header.Revision {
+					t.Fatalf("after write %d the watcher gets %d events: %v", i, len(got.Events), got.Err())
+				}
+			}
+			if _, err := clients[2].Get(ctx, "leader", clientv3.WithRev(2)); (err != nil) != c.compacted {
+				t.Errorf("the first version: %v", err)
+			}
+		})
+	}
+}

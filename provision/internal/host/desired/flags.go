@@ -1,0 +1,59 @@
+package desired
+
+import (
+	"maps"
+	"strings"
+
+	"muster/provision/inventory"
+	"muster/templates"
+)
+
+// renamedFlag has the spellings of a flag for etcd 3.6 and later, and before.
+type renamedFlag struct{ now, before templates.Argument }
+
+const gatesFlag, corruptionGate = "feature-gates", "InitialCorruptCheck"
+
+var corruptionCheck = renamedFlag{
+	templates.Argument{Flag: gatesFlag, Value: corruptionGate + "=true"},
+	templates.Argument{Flag: "experimental-initial-corrupt-check", Value: "true"},
+}
+
+// renamedFlags are those that kubeadm sets.
+var renamedFlags = []renamedFlag{corruptionCheck, {
+	templates.Argument{Flag: "watch-progress-notify-interval", Value: "5s"},
+	templates.Argument{Flag: "experimental-watch-progress-notify-interval", Value: "5s"},
+}}
+
+// withDefaults returns the flags of the inventory, and those of some defaults on which it is silent.
+func withDefaults(h inventory.Host, experimental bool, defaults ...renamedFlag) map[string]string {
+	flags := map[string]string{}
+	maps.Copy(flags, h.Server.Flags)
+	for _, f := range defaults {
+		value, hasNew := flags[f.now.Flag]
+		_, hasOld := flags[f.before.Flag]
+		switch {
+		case h.Server.Binary != "" && hasOld: // etcd 3.6 refuses both spellings together
+		case f.now.Flag == gatesFlag && value != "" && !strings.Contains(value, corruptionGate):
+			flags[gatesFlag] = value + "," + f.now.Value
+		case hasNew:
+		case experimental:
+			flags[f.before.Flag] = f.before.Value
+		default:
+			flags[f.now.Flag] = f.now.Value
+		}
+	}
+	return flags
+}
+
+func (k Known) hasExperimentalFlags(h inventory.Host) bool {
+	if experimental, asked := k.ExperimentalFlags[h.Name]; asked {
+		return experimental
+	}
+	manifest := k.Manifests[h.Name]
+	for _, f := range renamedFlags {
+		if _, listed := h.Server.Flags[f.before.Flag]; h.Server.Binary != "" && !listed && strings.Contains(manifest, "--"+f.before.Flag+"=") {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,82 @@
+// Package diskroom decides how much of a disk the scheduled snapshots may take. musterctl follows these rules
+// when it saves one, and muster foresees their result.
+package diskroom
+
+import (
+	"regexp"
+	"strconv"
+)
+
+// DefaultPercent is the share of their disk that scheduled snapshots leave free.
+const DefaultPercent = 20
+
+// Disk is a file system. Used and Free together lack the blocks that are reserved for root.
+type Disk struct {
+	Source, Mount    string
+	Size, Used, Free int64
+}
+
+// Is also recognises a file system below another mount point.
+func (d Disk) Is(other Disk) bool { return d.Source == other.Source && d.Size == other.Size }
+
+var dfLine = regexp.MustCompile(`(?m)^(\S.*?) +(\d{1,15}) +(\d{1,15}) +(\d{1,15}) +\S+ +(/.*)$`)
+
+// ParseDisk reads the first file system in the output of df -Pk.
+func ParseDisk(output string) (_ Disk, known bool) {
+	fields := dfLine.FindStringSubmatch(output)
+	if fields == nil {
+		return Disk{}, false
+	}
+	bytes := func(kib string) int64 {
+		n, _ := strconv.ParseInt(kib, 10, 64) // it has at most 15 digits
+		return n << 10
+	}
+	d := Disk{Source: fields[1], Size: bytes(fields[2]), Used: bytes(fields[3]), Free: bytes(fields[4]), Mount: fields[5]}
+	return d, d.Size > 0
+}
+
+// Reserve returns the bytes that any snapshot leaves free: 1 GiB, or a quarter of a small disk.
+func (d Disk) Reserve() int64 { return min(1<<30, d.Size/4) }
+
+// Floor returns the bytes that scheduled snapshots leave free. Above the limit of a kubelet, that includes
+// a twentieth of the disk for the images and logs of the pods.
+func (d Disk) Floor(percent int, evictsBelow int64) int64 {
+	floor := max(d.Reserve(), (d.Used+d.Free)/100*int64(percent))
+	if evictsBelow > 0 {
+		return max(floor, evictsBelow+d.Size/20)
+	}
+	return floor
+}
+
+// Room is the place of the scheduled snapshots of a cluster.
+type Room struct {
+	// Free is the space on the disk, and Floor what has to stay of it.
+	Free, Floor int64
+	// Reserve is that of the disk if it also has the data of the member, and otherwise 0.
+	Reserve int64 `json:",omitzero"`
+	// Encrypted snapshots are copies of a plain one, so both exist for a moment.
+	Encrypted bool `json:",omitzero"`
+}
+
+// MustStay returns the space that has to be free after a snapshot of a size. Beside the data,
+// the member must be able to receive its store again.
+func (r Room) MustStay(size int64) int64 {
+	if r.Reserve > 0 {
+		return max(r.Floor, r.Reserve+size)
+	}
+	return r.Floor
+}
+
+// Fitting returns how many snapshots of a size there is room for, if the present ones take some bytes.
+// Beside the data they also take no more space than they leave, unless there are only two.
+func (r Room) Fitting(size, present int64) int64 {
+	room := r.Free + present
+	if r.Encrypted {
+		room -= size
+	}
+	usable := room - r.MustStay(size)
+	if r.Reserve > 0 {
+		usable = min(usable, max(room/2, 2*size))
+	}
+	return max(usable, 0) / max(size, 1)
+}
