@@ -47,7 +47,7 @@ func withArchiveOf(ctx context.Context, cluster *inventory.Cluster, o Options, p
 // ListArchive returns the times that a continuous backup of the cluster can restore, oldest first.
 func ListArchive(ctx context.Context, cluster *inventory.Cluster, o Options, place archive.Place) (spans []archive.Span, err error) {
 	err = withArchiveOf(ctx, cluster, o, place, func(r archive.Reader) error {
-		spans, err = listArchive(ctx, cluster, r)
+		spans, _, err = listArchive(ctx, cluster, r)
 		return err
 	})
 	if errors.Is(err, datasource.ErrEmpty) {
@@ -59,8 +59,20 @@ func ListArchive(ctx context.Context, cluster *inventory.Cluster, o Options, pla
 // ArchivedChanges returns the changes of a key in a continuous backup of the cluster, as
 // archive.Reader.Changes does. It uses the place, the history and the time of the request.
 func ArchivedChanges(ctx context.Context, cluster *inventory.Cluster, o Options, want ArchiveRequest, key string) (all []archive.KeyChanges, err error) {
+	search := archive.Search{Keys: []archive.Followed{{Key: key, Related: want.Related}}, History: want.History, Since: want.At}
+	found, err := SearchArchive(ctx, cluster, o, want.Place, search)
+	if err != nil {
+		return nil, err
+	}
+	return found.Keys[key], nil
+}
+
+// SearchArchive is archive.Reader.Search for a continuous backup of the cluster. The history may be a short ID.
+func SearchArchive(
+	ctx context.Context, cluster *inventory.Cluster, o Options, place archive.Place, want archive.Search,
+) (found *archive.Found, err error) {
 	ctx = metered(ctx, o)
-	err = withArchiveOf(ctx, cluster, o, want.Place, func(r archive.Reader) error {
+	err = withArchiveOf(ctx, cluster, o, place, func(r archive.Reader) error {
 		if want.History != "" && want.History == archive.ShortID(want.History) { // musterd needs the whole name
 			spans, err := r.List(ctx)
 			if err != nil {
@@ -72,17 +84,17 @@ func ArchivedChanges(ctx context.Context, cluster *inventory.Cluster, o Options,
 			}
 			want.History = named[0].History
 		}
-		all, err = r.Changes(ctx, key, want.Related, want.History, want.At)
+		found, err = r.Search(ctx, want)
 		return err
 	})
-	return all, err
+	return found, err
 }
 
-func listArchive(ctx context.Context, cluster *inventory.Cluster, r archive.Reader) ([]archive.Span, error) {
-	spans, err := r.List(ctx)
+func listArchive(ctx context.Context, cluster *inventory.Cluster, r archive.Reader) ([]archive.Span, []archive.Stored, error) {
+	spans, stored, err := r.Catalog(ctx)
 	known := collector.ReadLedger(cluster).Value // without it the operator chooses among more histories
 	archive.MarkReplaced(spans, append(known.Replaced, known.ClusterID))
-	return spans, err
+	return spans, stored, err
 }
 
 // ArchiveRequest says which state of a continuous backup is wanted.
@@ -92,10 +104,12 @@ type ArchiveRequest struct {
 	At time.Time
 	// History is as for archive.Named; empty for any.
 	History string
+	// Object is the name of a snapshot below the place, instead of At and History; empty for none.
+	Object string
 	// ForRestore lets the state stay on a host that can read the backup. Its File has the form HOST:PATH
 	// then, and its Keys are not counted. Restore must follow, and removes it.
 	ForRestore bool
-	// Related is for ArchivedChanges, as in archive.Reader.Changes.
+	// Related is for ArchivedChanges, as in archive.Followed.
 	Related string
 	// Choose returns the position of one of several histories that could have the state. If it is
 	// nil, the one that began last is taken, unless another one was written at the same time.
@@ -133,7 +147,10 @@ func SaveFromArchive(ctx context.Context, cluster *inventory.Cluster, o Options,
 	}
 	err = withArchiveOf(ctx, cluster, o, want.Place, func(r archive.Reader) error {
 		begun := time.Now()
-		spans, err := listArchive(ctx, cluster, r)
+		spans, stored, err := listArchive(ctx, cluster, r)
+		if err == nil {
+			want, err = want.atObject(stored)
+		}
 		if err != nil {
 			return err
 		}
@@ -203,6 +220,19 @@ func holdState(ctx context.Context, cluster *inventory.Cluster, o Options, want 
 		o.withDefaults().Reporter.Report(engine.Event{Time: time.Now(), Kind: engine.Note, Step: "snapshot", Text: text})
 	}
 	return held
+}
+
+// atObject sets the history and the time of the snapshot that is asked for by its name.
+func (w ArchiveRequest) atObject(stored []archive.Stored) (ArchiveRequest, error) {
+	if w.Object == "" {
+		return w, nil
+	}
+	at := slices.IndexFunc(stored, func(s archive.Stored) bool { return s.Name == w.Object })
+	if at < 0 {
+		return w, hint.Add(fmt.Errorf("%s has no whole snapshot %s", w.Place.URL, w.Object), "muster backup list -o wide shows its snapshots")
+	}
+	w.History, w.At = stored[at].History, stored[at].Time
+	return w, nil
 }
 
 // candidates returns at least one span. With a zero Span, musterd selects the history or fails.

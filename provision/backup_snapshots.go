@@ -1,7 +1,6 @@
 package provision
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"muster/provision/hint"
@@ -42,26 +40,17 @@ type AutomaticSnapshot struct {
 // AutomaticSnapshots returns the snapshots that apply, restore, recover and other operations have
 // saved on the workstation, the newest first.
 func AutomaticSnapshots(cluster *inventory.Cluster) ([]AutomaticSnapshot, error) {
-	root := workstation.BackupsBesidePKI(cluster)
-	entries, err := os.ReadDir(root)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("list the snapshots: %w", err)
+	_, automatic, err := collector.WorkstationSnapshots(cluster, BackupDir(cluster))
+	return Briefly(automatic), err
+}
+
+// Briefly returns the short form of snapshots. It is never nil.
+func Briefly(all []snapshot.Manifest) []AutomaticSnapshot {
+	brief := []AutomaticSnapshot{}
+	for _, m := range all {
+		brief = append(brief, AutomaticSnapshot{Path: m.Path, Time: m.Time, Size: m.Size, Revision: m.Revision, Keys: m.Keys})
 	}
-	all := []AutomaticSnapshot{}
-	for _, e := range entries {
-		if !e.IsDir() || !strings.HasPrefix(e.Name(), "before-") && e.Name() != "recover" {
-			continue
-		}
-		found, err := workstation.Snapshots(filepath.Join(root, e.Name()), cluster.Name)
-		if err != nil {
-			return nil, err
-		}
-		for _, m := range found {
-			all = append(all, AutomaticSnapshot{Path: m.Path, Time: m.Time, Size: m.Size, Revision: m.Revision, Keys: m.Keys})
-		}
-	}
-	slices.SortStableFunc(all, func(a, b AutomaticSnapshot) int { return b.Time.Compare(a.Time) })
-	return all, nil
+	return brief
 }
 
 // encryptWorkingCopy encrypts the snapshot that a restore has used, if muster has copied it from a
@@ -108,26 +97,13 @@ func warnOfClearSnapshots(s *converge.State) {
 // Their paths have the form HOST:PATH. The error names the hosts that could not be read, and comes with
 // the snapshots of the others.
 func ScheduledSnapshots(ctx context.Context, cluster *inventory.Cluster, o Options) ([]AutomaticSnapshot, error) {
-	all := []AutomaticSnapshot{}
-	if !cluster.Backup.IsScheduled() {
-		return all, nil
+	var all Backups
+	all.readHosts(ctx, cluster, o)
+	var failed []error
+	for _, unread := range all.Unread {
+		failed = append(failed, unread.Err)
 	}
-	o = o.withDefaults()
-	s, err := beginWithoutKeys("backup", cluster, o)
-	if err != nil {
-		return all, err
-	}
-	defer finish(s, o)
-	failed := reach(ctx, s.Run)
-	for i, h := range s.Hosts {
-		found := collector.ReadScheduled(ctx, cluster, collector.TargetHost(h))
-		failed[i] = cmp.Or(failed[i], found.Err())
-		for _, m := range found.Value {
-			all = append(all, AutomaticSnapshot{Path: m.Place, Time: m.Time, Size: m.Size, Revision: m.Revision, Keys: m.Keys})
-		}
-	}
-	slices.SortStableFunc(all, func(a, b AutomaticSnapshot) int { return b.Time.Compare(a.Time) })
-	return all, errors.Join(failed...)
+	return Briefly(all.Scheduled), errors.Join(failed...)
 }
 
 // FetchSnapshot copies a snapshot and its manifest from a host to the backups of the cluster on the

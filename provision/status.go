@@ -31,7 +31,7 @@ type Status struct {
 	Findings []Finding `json:"findings"`
 	// Problem says why the cluster as a whole is not healthy.
 	Problem string `json:"problem,omitempty"`
-	// Backups is missing if the inventory has no backup.
+	// Backups is missing in the result of an operation.
 	Backups *BackupStatus `json:"backups,omitempty"`
 	// APIServers are the kube-apiservers that muster has found. They are missing in the result of an operation.
 	APIServers []APIServerStatus `json:"apiServers,omitempty"`
@@ -198,9 +198,8 @@ func statusOf(s *converge.State, found *collector.Result) *Status {
 	status.Healthy = !failed
 	v := diagnosis.VerdictOf(s.Cluster.Name, found.Observation, found.Findings)
 	status.Verdict = &Verdict{Writes: string(v.Writes), Kubernetes: string(v.Kubernetes), Voters: v.Voters, Serving: v.Serving, MayFail: v.MayFail, Text: v.Text}
-	if s.Cluster.Backup != nil {
-		status.Backups = backupStatusOf(found)
-	}
+	status.Backups = backupStatusOf(found)
+	status.Backups.addSnapshots(found, status.ClusterID)
 	return &status
 }
 
@@ -276,39 +275,3 @@ func (s *Status) summarize(views []etcdclient.View, disagreement string) {
 }
 
 func hexID(id uint64) string { return fmt.Sprintf("%x", id) }
-
-// BackupStatus is the state of the backups that the cluster makes by itself.
-type BackupStatus struct {
-	// Complete is when the continuous backup last had every write, and Verified when it was
-	// last restored and compared with the cluster. Both are zero if that never happened, or if the
-	// leader does not share the directory.
-	Complete time.Time `json:"complete,omitzero"`
-	Verified time.Time `json:"verified,omitzero"`
-	Problems []string  `json:"problems,omitempty"`
-	// Periodic reports that the location gets the scheduled snapshots of an etcd. Complete is then the time of the newest one.
-	Periodic bool `json:"periodic,omitempty"`
-}
-
-func backupStatusOf(r *collector.Result) *BackupStatus {
-	status := &BackupStatus{}
-	if b := r.Backup; b != nil && !mayBeApart(r) {
-		status.Complete, status.Verified, status.Periodic = b.Complete, b.Verified, b.Periodic
-	}
-	for _, f := range r.Findings.With(diagnosis.BackupNotShared, diagnosis.BackupBroken) {
-		problem := f.What + "; " + f.Remedy
-		if f.Where != diagnosis.Cluster {
-			problem = f.Where + ": " + problem
-		}
-		status.Problems = append(status.Problems, problem)
-	}
-	return status
-}
-
-// mayBeApart reports whether the backup that the leader calls complete may be on its own disk. WatchStatus reads
-// no directories, so it goes by the followers.
-func mayBeApart(r *collector.Result) bool {
-	if r.Evidence.Setup.Inspects {
-		return r.Findings.WritesApart()
-	}
-	return !r.Backup.Unseen.IsZero() && r.Backup.Complete.After(r.Backup.Unseen)
-}

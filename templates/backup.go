@@ -16,8 +16,9 @@ type Backup struct {
 	Send      *Send  // nil if the snapshots stay on the host
 }
 
-// Send is the second step of that service, which sends the snapshot to the backup location.
+// Send is the service that sends the snapshot to the backup location.
 type Send struct {
+	Service     string // its name
 	Program     string // absolute path of a musterd
 	Args        []Argument
 	To          string
@@ -26,9 +27,42 @@ type Send struct {
 
 // RenderService returns the text of the service.
 func (b Backup) RenderService() ([]byte, error) {
-	word := func(w string) string { return JoinCommand([]string{w}) }
-	return render("musterd-backup.service.tmpl", template.FuncMap{"argument": quoteArgument, "word": word}, b)
+	return b.renderService("musterd-backup.service.tmpl")
 }
+
+// RenderSend returns the text of the service of Send.
+func (b Backup) RenderSend() ([]byte, error) {
+	return b.renderService("musterd-backup-send.service.tmpl")
+}
+
+func (b Backup) renderService(name string) ([]byte, error) {
+	word := func(w string) string { return JoinCommand([]string{w}) }
+	return render(name, template.FuncMap{"argument": quoteArgument, "word": word, "sandbox": func() string { return backupSandbox }}, b)
+}
+
+const backupSandbox = `UMask=0077
+Nice=10
+IOSchedulingClass=idle
+NoNewPrivileges=yes
+DevicePolicy=closed
+LockPersonality=yes
+MemoryDenyWriteExecute=yes
+PrivateDevices=yes
+PrivateTmp=yes
+ProtectClock=yes
+ProtectControlGroups=yes
+ProtectHome=yes
+ProtectHostname=yes
+ProtectKernelLogs=yes
+ProtectKernelModules=yes
+ProtectKernelTunables=yes
+ProtectSystem=strict
+RestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX
+RestrictNamespaces=yes
+RestrictRealtime=yes
+RestrictSUIDSGID=yes
+SystemCallArchitectures=native
+SystemCallFilter=@system-service`
 
 // RenderTimer returns the text of the timer.
 func (b Backup) RenderTimer() ([]byte, error) {

@@ -25,7 +25,7 @@ type StatusPage struct {
 	// much that is, or why nobody knows.
 	Plan        []string
 	PlanSummary string
-	// Backups are on the workstation, the newest first.
+	// Backups have the newest first. BackupDir is named if there are none, unless it is empty.
 	Backups   []PageBackup
 	BackupDir string
 	// Continuous describes the continuous backup; empty if there is none.

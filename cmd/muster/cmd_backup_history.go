@@ -14,6 +14,7 @@ import (
 
 	"muster/cmd/muster/internal/backups"
 	"muster/cmd/muster/internal/usage"
+	"muster/provision"
 	"muster/provision/archive"
 	"muster/provision/base/keyname"
 	"muster/provision/inventory"
@@ -32,7 +33,8 @@ the objects that were deleted with it, as with a namespace or a CustomResourceDe
 If the key was edited, it prints the command that takes the last edit back.
 An object of Kubernetes is "deleting" while it has a deletionTimestamp.
 
-It replays the whole backup. --since begins at the last snapshot before a time.`,
+It searches backwards from the newest snapshot, until it has found the last deletion or
+edit. With --since it goes back to the last snapshot before that time.`,
 		Example: "  muster backup history /registry/namespaces/bank --since \"1d ago\"",
 		Args:    cobra.MaximumNArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -46,7 +48,7 @@ It replays the whole backup. --since begins at the last snapshot before a time.`
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&source.At, "since", "", `begin at the last snapshot before this time, such as "1d ago" (default the oldest)`)
+	f.StringVar(&source.At, "since", "", `go back to this time, such as "1d ago" (default the last deletion or edit)`)
 	f.StringVar(&source.History, "history", "", historyUsage)
 	f.StringVar(&source.Identity, "identity", "", identityUsage)
 	f.StringVar(&etcdPrefix, "etcd-prefix", "", etcdPrefixUsage)
@@ -58,13 +60,17 @@ func (a *app) keyChanges(ctx context.Context, source backups.Source, key, etcdPr
 	if err != nil {
 		return err
 	}
-	changes, err := source.KeyChanges(ctx, cluster, a.options(ctx, operationFlags{}, nil), key, etcdPrefix)
+	progress := only(a.err, func(e provision.Event) bool { return e.Kind == provision.EventProgress })
+	changes, err := source.KeyChanges(ctx, cluster, a.options(ctx, operationFlags{}, progress), key, etcdPrefix)
 	if err != nil {
 		return a.explain(err)
 	}
 	return a.print.Line(changes, func(w io.Writer) {
 		for _, span := range changes.Spans {
 			printChanges(w, span)
+		}
+		if changes.Earlier && source.At == "" {
+			fmt.Fprintln(w, "note: the backup goes further back; --since shows earlier changes")
 		}
 		if changes.DeletedWith != "" {
 			fmt.Fprintf(w, "note: the key was deleted with %s; the command restores that with all its objects\n", keyname.Printable(changes.DeletedWith))

@@ -1,11 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -32,8 +31,9 @@ func newBackupListCommand(a *app) *cobra.Command {
 for which the continuous backup has every state, the snapshots that apply, restore,
 recover and other commands have saved before they changed the cluster, and the scheduled
 snapshots on the hosts, as HOST:PATH. muster restore restores a snapshot by its path, and a
-time with --at. A terminal gets the newest snapshots, and -o wide has all. In a table
-the headings go to standard error, so that scripts read only rows.`,
+time with --at. A terminal gets the newest snapshots. -o wide has all, also each one in the
+backup location. In a table the headings go to standard error, so that scripts read only rows.
+A place that cannot be read is named; the exit code is 1 unless that is a host.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
@@ -51,7 +51,9 @@ type backupList struct {
 	Continuous []archive.Span                `json:"continuous"`
 	Automatic  []provision.AutomaticSnapshot `json:"automatic"`
 	Scheduled  []provision.AutomaticSnapshot `json:"scheduled,omitempty"`
-	// Unread says why scheduled snapshots may be missing.
+	// Stored are the snapshots in the backup location.
+	Stored []provision.AutomaticSnapshot `json:"stored,omitempty"`
+	// Unread says which places cannot be read, and why.
 	Unread string `json:"unread,omitempty"`
 }
 
@@ -60,31 +62,40 @@ func (a *app) listBackups(ctx context.Context, source backups.Source) error {
 	if err != nil {
 		return err
 	}
-	list := backupList{Snapshots: []snapshot.Manifest{}, Continuous: []archive.Span{}}
-	if saved, err := snapshot.List(provision.BackupDir(cluster), cluster.Name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	} else if len(saved) > 0 {
-		list.Snapshots = saved
-	}
-	if list.Automatic, err = provision.AutomaticSnapshots(cluster); err != nil {
+	place, err := source.Place(cluster)
+	if err != nil && source.File != "" {
 		return err
 	}
-	if place, err := source.Place(cluster); err == nil {
-		if list.Continuous, err = provision.ListArchive(ctx, cluster, a.options(ctx, operationFlags{}, nil), place); err != nil {
-			return err
-		}
-		if len(list.Continuous) == 0 { // a mistyped or unmounted directory is empty, too
-			fmt.Fprintf(a.err, "warning: no backup was found in %s; check its name, and that it is mounted if it is a directory\n", place.URL)
+	all := provision.ListBackups(ctx, cluster, a.options(ctx, operationFlags{}, nil), place)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	list := backupList{
+		Snapshots: append([]snapshot.Manifest{}, all.Saved...), Continuous: append([]archive.Span{}, all.Spans...),
+		Automatic: provision.Briefly(all.Automatic), Scheduled: provision.Briefly(all.Scheduled), Stored: provision.Briefly(all.Stored),
+	}
+	var unread []string
+	var failure error
+	for _, u := range all.Unread {
+		unread = append(unread, backups.UnreadText(u))
+		if failure == nil && !slices.ContainsFunc(cluster.Hosts, func(h inventory.Host) bool { return h.Name == u.Place }) {
+			failure = fmt.Errorf("the list lacks the backups in %s: %w", u.Place, u.Err)
+		} else {
+			fmt.Fprintln(a.err, "warning: "+backups.UnreadText(u))
 		}
 	}
-	if list.Scheduled, err = provision.ScheduledSnapshots(ctx, cluster, a.options(ctx, operationFlags{}, nil)); err != nil {
-		list.Unread = strings.ReplaceAll(err.Error(), "\n", "; ")
-		fmt.Fprintln(a.err, "warning: scheduled snapshots may be missing from the list: "+list.Unread)
+	list.Unread = strings.Join(unread, "; ")
+	if place.URL != "" && len(all.Spans) == 0 && failure == nil { // a mistyped or unmounted directory is empty, too
+		fmt.Fprintf(a.err, "warning: no backup was found in %s; check its name, and that it is mounted if it is a directory\n", place.URL)
 	}
+	return cmp.Or(a.printBackups(cluster, list), failure)
+}
+
+func (a *app) printBackups(cluster *inventory.Cluster, list backupList) error {
 	if a.output != outputText {
 		return a.print.Line(list, nil)
 	}
-	tables := list.tables(cluster)
+	tables := list.tables(cluster, a.wide)
 	if len(tables) == 0 && list.Unread == "" {
 		return a.print.Line(list, output.Textf("there are no backups\n"))
 	}
@@ -140,11 +151,7 @@ func (list backupList) printBrief(w io.Writer, cluster *inventory.Cluster) {
 			fmt.Fprintf(w, "  -o wide lists %d more\n", len(all)-newestShown)
 		}
 	}
-	var saved []provision.AutomaticSnapshot
-	for _, s := range list.Snapshots {
-		saved = append(saved, provision.AutomaticSnapshot{Path: s.Path, Time: s.Time, Size: s.Size, Revision: s.Revision, Keys: s.Keys})
-	}
-	section("saved by muster backup:", saved)
+	section("saved by muster backup:", provision.Briefly(list.Snapshots))
 	section("saved before a change:", list.Automatic)
 	section("scheduled, on the hosts:", list.Scheduled)
 }
@@ -154,7 +161,7 @@ func (list backupList) hasSeveralHistories() bool {
 }
 
 // tables returns a table with a heading for each kind of backup that exists.
-func (list backupList) tables(cluster *inventory.Cluster) (tables []string) {
+func (list backupList) tables(cluster *inventory.Cluster, wide bool) (tables []string) {
 	add := func(heading string, rows []string) {
 		if len(rows) > 0 {
 			var b strings.Builder
@@ -182,6 +189,13 @@ func (list backupList) tables(cluster *inventory.Cluster) (tables []string) {
 		add("TIME\tREVISION\tSIZE\tSNAPSHOT IN "+filepath.Dir(list.Snapshots[0].Path)+"/\tKEYS", saved)
 	}
 	add("FROM\tUNTIL\tKIND\tCLUSTER\tREVISION\tKEYS", continuous)
+	if wide {
+		var stored []string
+		for _, s := range list.Stored {
+			stored = append(stored, snapshotRow(s))
+		}
+		add("TIME\tREVISION\tSIZE\tIN THE BACKUP LOCATION\tKEYS", stored)
+	}
 	add("TIME\tREVISION\tSIZE\tSAVED BEFORE A CHANGE\tKEYS", automatic)
 	add("TIME\tREVISION\tSIZE\tSCHEDULED\tKEYS", scheduled)
 	return tables
@@ -190,7 +204,10 @@ func (list backupList) tables(cluster *inventory.Cluster) (tables []string) {
 func snapshotRow(s provision.AutomaticSnapshot) string {
 	revision, keys := "-", "-"
 	if s.Revision > 0 {
-		revision, keys = fmt.Sprint(s.Revision), count(s.Keys, "key")
+		revision = fmt.Sprint(s.Revision)
+	}
+	if s.Revision > 0 && (s.Keys > 0 || !strings.Contains(s.Path, "/snapshot-")) { // the name of an object does not tell them
+		keys = count(s.Keys, "key")
 	}
 	return fmt.Sprintf("%s\trevision %s\t%s\t%s\t%s", zoned(s.Time), revision, humanize.IBytes(uint64(s.Size)), s.Path, keys)
 }

@@ -27,8 +27,9 @@ func newBackupVerifyCommand(a *app) *cobra.Command {
 		Example: "  muster backup verify\n  muster backup verify prod.db",
 		Long: `verify restores a backup to a simulated host on this machine, and compares the hash of
 all keys with that of the cluster at the same revision. Without an argument it takes the
-newest state of the continuous backup, or the newest snapshot beside the inventory. The
-cluster is only read. The exit code is 1 if the keys differ, or if the continuous backup is
+newest state in the backup location, or else the newest snapshot of the present history,
+on this workstation or on a host. The cluster is only read.
+The exit code is 1 if the keys differ, or if the continuous backup is
 late, has a gap or cannot be compared. A file is also verified when no member answers; the
 output then says that the keys were not compared. verify says how old the backup is, and
 keeps only its newest copy of the data beside the inventory.
@@ -57,10 +58,22 @@ func (a *app) verifyBackup(ctx context.Context, flags operationFlags, source bac
 	if err != nil {
 		return err
 	}
-	if source, err = source.OrNewest(cluster); err != nil {
+	o := a.options(ctx, flags, nil)
+	choice, err := source.OrNewest(ctx, cluster, o)
+	for _, note := range choice.Notes {
+		fmt.Fprintln(a.err, note)
+	}
+	if err != nil {
 		return err
 	}
-	o := a.options(ctx, flags, nil)
+	err = a.verifyChosen(ctx, cluster, o, choice.Source)
+	if choice.Failure != nil {
+		return errors.Join(err, fmt.Errorf("the backup location was not verified: %w", choice.Failure))
+	}
+	return err
+}
+
+func (a *app) verifyChosen(ctx context.Context, cluster *inventory.Cluster, o provision.Options, source backups.Source) error {
 	backup, err := source.OpenReplacing(ctx, cluster, o)
 	printLastWrite(a.err, source, backup.State)
 	if err != nil {

@@ -16,7 +16,6 @@ import (
 	"muster/cmd/muster/internal/inventories"
 	"muster/cmd/muster/internal/monitoring"
 	"muster/pki"
-	"muster/provision/hint"
 	"muster/provision/inventory"
 	"muster/templates"
 )
@@ -28,7 +27,7 @@ func needsMetricsPort(cluster *inventory.Cluster) bool {
 
 func metricsTarget(h inventory.Host) string {
 	address := h.Server.MetricsAddress
-	if net.ParseIP(address).IsUnspecified() {
+	if address == "" || net.ParseIP(address).IsUnspecified() {
 		address = h.ClientHost()
 	}
 	return net.JoinHostPort(address, strconv.Itoa(h.Server.MetricsPort))
@@ -36,39 +35,46 @@ func metricsTarget(h inventory.Host) string {
 
 // openMetricsPorts offers to write the missing metrics addresses, and returns the clusters as they are then.
 func (a *app) openMetricsPorts(ctx context.Context, clusters []*inventory.Cluster, yes bool) ([]*inventory.Cluster, error) {
-	const exposes = "everybody who reaches that port can read the metrics and the health of the member, but no key or value"
 	written := false
 	for _, cluster := range clusters {
 		isClosed := func(h inventory.Host) bool { return h.Server.MetricsAddress == "" }
 		if !needsMetricsPort(cluster) || !slices.ContainsFunc(cluster.Hosts, isClosed) {
 			continue
 		}
-		cause := fmt.Errorf("Prometheus cannot reach the metrics port of cluster %s, and with etcd a key would open all data", cluster.Name)
-		refusal := hint.Add(cause, "set server.metricsAddress in the inventory and run muster apply; "+exposes)
-		completed := inventories.WithMetricsAddresses(cluster)
-		if completed == nil {
-			return nil, refusal
-		}
-		if !yes && !a.canPrompt() {
-			return nil, hint.Add(cause, "pass --yes to write server.metricsAddress to the inventory, and run muster apply; "+exposes)
-		}
-		fmt.Fprintf(a.err, "with etcd, Prometheus needs the metrics port of cluster %s at these addresses; %s:\n  %s\n",
-			cluster.Name, exposes, strings.Join(completed.Added, "\n  "))
-		if !yes {
-			if agreed, _ := a.askYes(ctx, fmt.Sprintf("Write them to %s as server.metricsAddress? [y/N] ", cluster.File())); !agreed {
-				return nil, refusal
-			}
-		}
-		if err := completed.Save(); err != nil {
+		wrote, err := a.offerMetricsAddresses(ctx, cluster, yes)
+		if err != nil {
 			return nil, err
 		}
-		fmt.Fprintf(a.err, "wrote them to %s; run muster apply, which restarts the members one at a time\n", cluster.File())
-		written = true
+		if written = written || wrote; !wrote {
+			fmt.Fprintf(a.err, "warning: Prometheus cannot reach cluster %s: with etcd it gets no key, and needs the metrics port\n"+
+				"hint: set server.metricsAddress in the inventory, or pass --yes to have it written; then run muster apply; %s\n", cluster.Name, metricsExpose)
+		}
 	}
 	if written {
 		return a.loadInventories(inventory.WithoutSSH())
 	}
 	return clusters, nil
+}
+
+const metricsExpose = "everybody who reaches that port can read the metrics and the health of the member, but no key or value"
+
+func (a *app) offerMetricsAddresses(ctx context.Context, cluster *inventory.Cluster, yes bool) (wrote bool, err error) {
+	completed := inventories.WithMetricsAddresses(cluster)
+	if completed == nil || !yes && !a.canPrompt() {
+		return false, nil
+	}
+	fmt.Fprintf(a.err, "with etcd, Prometheus needs the metrics port of cluster %s at these addresses; %s:\n  %s\n",
+		cluster.Name, metricsExpose, strings.Join(completed.Added, "\n  "))
+	if !yes {
+		if agreed, _ := a.askYes(ctx, fmt.Sprintf("Write them to %s as server.metricsAddress? [y/N] ", cluster.File())); !agreed {
+			return false, ctx.Err()
+		}
+	}
+	if err := completed.Save(); err != nil {
+		return false, err
+	}
+	fmt.Fprintf(a.err, "wrote them to %s; run muster apply, which restarts the members one at a time\n", cluster.File())
+	return true, nil
 }
 
 // unwatched has the subjects of the rules that need musterd.

@@ -59,8 +59,8 @@ func TestPrometheusGetsNoKeyOfAnEtcd(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	mustContain(t, runMonitoring(t, exitFailed, dir, "-f", file), "pass --yes to write server.metricsAddress", "no key or value")
-	mustContain(t, runMonitoring(t, exitOK, dir, "-f", file, "--yes"), "controller-0: 192.0.2.10", "controller-1: 0.0.0.0", "its job has changed")
+	mustContain(t, runMonitoring(t, exitOK, dir, "-f", file), "set server.metricsAddress", "no key or value", "its job has changed")
+	mustContain(t, runMonitoring(t, exitOK, dir, "-f", file, "--yes"), "controller-0: 192.0.2.10", "controller-1: 0.0.0.0")
 	runMonitoring(t, exitOK, dir, "-f", file)
 	if keys, _ := fs.Glob(os.DirFS(dir), "*/*"); len(keys) > 0 {
 		t.Errorf("Prometheus gets %q", keys)

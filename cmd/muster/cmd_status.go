@@ -196,14 +196,38 @@ func printVerdict(w io.Writer, s provision.Status) {
 	}
 }
 
-// backupText describes the continuous backup; empty if there is none.
+// backupText says how old the newest backup is, and whether it is off the hosts.
 func backupText(s provision.Status) string {
+	const samePeriod = 3 * time.Minute // the hosts save their snapshots at about the same time
 	b := s.Backups
-	if b == nil || b.Complete.IsZero() {
+	if b == nil {
 		return ""
 	}
+	age := func(t time.Time) string { return cmp.Or(strings.Trim(agoText(time.Since(t)), " ()"), "just now") }
+	unread := ""
+	if len(b.Unread) > 0 {
+		unread = "; unknown: " + strings.Join(b.Unread, ", ")
+	}
+	offHosts := slices.MaxFunc([]time.Time{b.Complete, b.OnWorkstation}, time.Time.Compare)
+	switch {
+	case offHosts.IsZero() && b.OnHosts.IsZero() && unread == "":
+		return "newest backup: none yet; muster backup saves one"
+	case offHosts.IsZero() && b.OnHosts.IsZero():
+		return "newest backup: none found" + unread
+	case offHosts.IsZero():
+		return "newest backup: " + age(b.OnHosts) + ", only on the hosts" + unread
+	case b.OnHosts.Sub(offHosts) > samePeriod:
+		return "newest backup: " + age(b.OnHosts) + ", only on the hosts; off the hosts: " + age(offHosts) + unread
+	case b.Complete.IsZero() || b.OnWorkstation.Sub(b.Complete) > samePeriod:
+		return "newest backup: " + age(offHosts) + ", off the hosts, on this workstation" + unread
+	}
+	return locationText(s)
+}
+
+func locationText(s provision.Status) string {
+	b := s.Backups
 	if b.Periodic {
-		return fmt.Sprintf("backup location: newest snapshot of %s%s", b.Complete.Local().Format(timeFormat), agoText(time.Since(b.Complete)))
+		return fmt.Sprintf("backup location: newest snapshot of %s%s, off the hosts", b.Complete.Local().Format(timeFormat), agoText(time.Since(b.Complete)))
 	}
 	verified := "not verified yet"
 	switch {
@@ -213,7 +237,7 @@ func backupText(s provision.Status) string {
 		// One member verifies, and its metrics, which also have its release, may be the missing ones.
 		verified = "last verification unknown"
 	}
-	return fmt.Sprintf("continuous backup: complete %s%s, %s", b.Complete.Local().Format(timeFormat), agoText(time.Since(b.Complete)), verified)
+	return fmt.Sprintf("continuous backup: complete %s%s, off the hosts, %s", b.Complete.Local().Format(timeFormat), agoText(time.Since(b.Complete)), verified)
 }
 
 // agoText is empty for less than a minute.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"muster/cmd/muster/internal/backups"
 	"muster/cmd/muster/internal/certificates"
 	"muster/cmd/muster/internal/ui/top"
 	"muster/provision"
@@ -17,15 +18,15 @@ import (
 	"muster/templates"
 )
 
-// pageBackups is the maximum number of backups on the page.
-const pageBackups = 10
+// pageBackups is the maximum number of backups of one place on the page.
+const pageBackups = 5
 
 // writePage writes the status, the certificates and the backups as one page.
 func (a *app) writePage(ctx context.Context, cluster *inventory.Cluster, status *provision.Status) error {
 	now := time.Now()
 	page := templates.StatusPage{
 		Cluster: status.Cluster, ClusterID: orDash(status.ClusterID), Healthy: status.Healthy, Summary: status.Verdict.Text,
-		Time: now.UTC().Format("2006-01-02 15:04:05 UTC"), BackupDir: provision.BackupDir(cluster), Version: thisBuild().Version,
+		Time: now.UTC().Format("2006-01-02 15:04:05 UTC"), Version: thisBuild().Version,
 	}
 	for _, f := range status.Findings {
 		page.Problems = append(page.Problems, fmt.Sprintf("%s: %s; %s", f.Where, f.What, f.Remedy))
@@ -55,22 +56,38 @@ func (a *app) writePage(ctx context.Context, cluster *inventory.Cluster, status 
 			page.Plan = append(page.Plan, c.String())
 		}
 	}
-	backups, err := snapshot.List(page.BackupDir, cluster.Name)
-	if err != nil {
-		a.log.Debug("no backups to show", "error", err)
-	}
-	for _, m := range backups[:min(pageBackups, len(backups))] {
-		page.Backups = append(page.Backups, templates.PageBackup{
-			File: m.File, Time: m.Time.UTC().Format("2006-01-02 15:04:05 UTC"), Revision: fmt.Sprint(m.Revision), Keys: fmt.Sprint(m.Keys),
-			Size: humanize.IBytes(uint64(max(0, m.Size))), From: m.Member,
-		})
-	}
+	a.addBackups(ctx, cluster, &page)
 	text, err := page.Render()
 	if err != nil {
 		return err
 	}
 	_, err = a.out.Write(text)
 	return err
+}
+
+func (a *app) addBackups(ctx context.Context, cluster *inventory.Cluster, page *templates.StatusPage) {
+	all := provision.ListBackups(ctx, cluster, a.options(ctx, operationFlags{}, nil), provision.ArchivePlace(cluster))
+	for _, u := range all.Unread {
+		page.Problems = append(page.Problems, backups.UnreadText(u))
+	}
+	var newest []snapshot.Manifest
+	for _, place := range [][]snapshot.Manifest{all.Stored, all.Saved, all.Automatic, all.Scheduled} {
+		newest = append(newest, place[:min(pageBackups, len(place))]...)
+	}
+	snapshot.Sort(newest)
+	for _, m := range newest {
+		row := templates.PageBackup{
+			File: m.Path, Time: m.Time.UTC().Format("2006-01-02 15:04:05 UTC"), Revision: "-", Keys: "-",
+			Size: humanize.IBytes(uint64(max(0, m.Size))), From: orDash(m.Member),
+		}
+		if m.Revision > 0 {
+			row.Revision = fmt.Sprint(m.Revision)
+		}
+		if m.SHA256 != "" { // it has a manifest
+			row.Keys = fmt.Sprint(m.Keys)
+		}
+		page.Backups = append(page.Backups, row)
+	}
 }
 
 // The page counts writes for pageWindow, and does without the section after pageUsageTimeout.

@@ -49,7 +49,7 @@ func newBackupCommand(out io.Writer) *cobra.Command {
 			if origin.Cluster == "" || endpoint == "" {
 				return errors.New("--cluster and --endpoint are required")
 			}
-			place := snapshot.Place{Dir: args[0], Keep: keep, Recipient: recipient}
+			place := snapshot.Place{Dir: args[0], Keep: keep, Recipient: recipient, OfMember: dataDir != "" && !forMuster}
 			ctx, stop := context.WithCancelCause(cmd.Context())
 			defer stop(nil)
 			if dataDir != "" {

@@ -18,6 +18,7 @@ import (
 	"muster/kvserver/archive"
 	"muster/kvserver/disk"
 	"muster/kvserver/hint"
+	"muster/kvserver/report"
 	"muster/pki/userkey"
 )
 
@@ -30,13 +31,14 @@ const archiveHelp = `usage: musterd archive [flags] list URL
 
 list prints the times for which the continuous backup at URL has every state. save writes
 the state at one of these times as a snapshot. probe writes, reads, lists and deletes a
-small object. changes writes the changes of a key to FILE as JSON, with their values; with
---at it begins at the last snapshot before that time.
+small object. changes writes the changes of keys to FILE as JSON, with their values: those
+from the newest snapshot on, or from the last one before --at until the next.
 
   --at TIME           the time, such as 2026-12-18T14:05:00Z (default the newest state)
   --history ID        the history, as list prints it, if several clusters have written here
-  --key KEY           the key for changes
-  --related REGEXP    for changes: also say when other keys that match were created and deleted
+  --key KEY           a key for changes; may be repeated
+  --related REGEXP    for the key before it: also say when other keys that match were created and deleted
+  --names REGEXP      for changes: also list the keys that match
   --endpoint URL      S3-compatible service (default AWS)
   --credentials FILE  keys for the bucket, in the format of ~/.aws/credentials
   --ca FILE           certificate of the S3 service's CA
@@ -49,17 +51,13 @@ small object. changes writes the changes of a key to FILE as JSON, with their va
 
 func runArchive(ctx context.Context, args []string, stdout io.Writer) error {
 	var place archive.Place
-	var at, history, identity, key string
+	var at, history, identity string
 	flags := flag.NewFlagSet(archiveCommand, flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
 	flags.StringVar(&at, "at", "", "")
 	flags.StringVar(&history, "history", "", "")
-	flags.StringVar(&key, "key", "", "")
-	var related *regexp.Regexp
-	flags.Func("related", "", func(pattern string) (err error) {
-		related, err = regexp.Compile(pattern)
-		return err
-	})
+	var wanted wantedChanges
+	wanted.addFlags(flags)
 	addPlaceFlags(flags, &place)
 	flags.StringVar(&identity, "identity", "", "")
 	keepFree := flags.Uint64("keep-free", 0, "")
@@ -68,8 +66,8 @@ func runArchive(ctx context.Context, args []string, stdout io.Writer) error {
 		_, err := io.WriteString(stdout, archiveHelp)
 		return err
 	}
-	wanted := map[string]int{"list": 2, "probe": 2, "save": 3, "changes": 3}[flags.Arg(0)]
-	if err == nil && (wanted == 0 || flags.NArg() != wanted || (flags.Arg(0) == "changes") != (key != "")) {
+	arguments := map[string]int{"list": 2, "probe": 2, "save": 3, "changes": 3}[flags.Arg(0)]
+	if err == nil && (arguments == 0 || flags.NArg() != arguments || (flags.Arg(0) == "changes") != (len(wanted.keys) > 0)) {
 		err = errors.New("archive needs list URL, save URL FILE, probe URL or --key KEY changes URL FILE")
 	}
 	if err != nil {
@@ -98,14 +96,14 @@ func runArchive(ctx context.Context, args []string, stdout io.Writer) error {
 	var result any
 	switch flags.Arg(0) {
 	case "list":
-		result, err = archive.History(ctx, store)
+		result, err = listSpans(ctx, store)
 	case "probe":
 		probe := place.Probe(ctx)
 		if result = probe; probe.Error != "" {
 			err = hint.Add(errors.New(probe.Error), "%s", probe.Hint)
 		}
 	case "changes":
-		result, err = saveChanges(ctx, store, archive.Point{At: when, History: history}, key, related, flags.Arg(2), identities)
+		result, err = wanted.save(ctx, store, archive.Point{At: when, History: history}, flags.Arg(2), identities)
 	default:
 		result, err = archive.Point{At: when, History: history}.Save(ctx, store, flags.Arg(2), identities)
 	}
@@ -124,17 +122,56 @@ func addPlaceFlags(flags *flag.FlagSet, place *archive.Place) {
 	flags.StringVar(&place.Proxy, "proxy", "", "")
 }
 
-// saveChanges writes a file, because the values are secret and can be large.
-func saveChanges(ctx context.Context, store archive.Store, from archive.Point, key string, related *regexp.Regexp, file string, identities []age.Identity) (any, error) {
-	spans, err := from.Changes(ctx, store, []byte(key), related, file+".work", identities)
+// listedSpan is an element of the output of list.
+type listedSpan struct {
+	archive.Span
+	Stored []report.Stored `json:"stored"`
+}
+
+func listSpans(ctx context.Context, store archive.Store) (all []listedSpan, err error) {
+	spans, err := archive.History(ctx, store)
+	for _, s := range spans {
+		all = append(all, listedSpan{s, s.Stored()})
+	}
+	return all, err
+}
+
+type wantedChanges struct {
+	keys  []archive.Followed
+	names *regexp.Regexp
+}
+
+func (w *wantedChanges) addFlags(flags *flag.FlagSet) {
+	compile := func(to **regexp.Regexp, pattern string) (err error) {
+		if pattern != "" {
+			*to, err = regexp.Compile(pattern)
+		}
+		return err
+	}
+	flags.Func("key", "", func(key string) error {
+		w.keys = append(w.keys, archive.Followed{Key: []byte(key)})
+		return nil
+	})
+	flags.Func("related", "", func(pattern string) error {
+		if len(w.keys) == 0 {
+			return errors.New("it has to follow --key")
+		}
+		return compile(&w.keys[len(w.keys)-1].Related, pattern)
+	})
+	flags.Func("names", "", func(pattern string) error { return compile(&w.names, pattern) })
+}
+
+// save writes a file, because the values are secret and can be large.
+func (w *wantedChanges) save(ctx context.Context, store archive.Store, from archive.Point, file string, ids []age.Identity) (any, error) {
+	segment, err := from.Changes(ctx, store, w.keys, w.names, file+".work", ids)
 	if err != nil {
 		return nil, err
 	}
-	text, err := json.Marshal(spans)
+	text, err := json.Marshal(segment)
 	if err != nil {
 		return nil, err
 	}
-	return map[string]int{"spans": len(spans)}, os.WriteFile(file, text, 0o600)
+	return map[string]int{"keys": len(segment.Keys)}, os.WriteFile(file, text, 0o600)
 }
 
 func readIdentities(path string) ([]age.Identity, error) {

@@ -9,7 +9,9 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/user"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -26,7 +28,7 @@ import (
 	"muster/kvserver/report"
 )
 
-// sendCommand is the second step of musterd-backup.service on the hosts of an etcd.
+// sendCommand is the command of musterd-backup-send.service on the hosts of an etcd.
 const sendCommand = "send"
 
 const sendHelp = `usage: musterd send [flags] DIR URL
@@ -36,6 +38,7 @@ location at URL, unless another host has just sent one, and deletes old snapshot
 It leaves the result in DIR, for muster status. The scheduled snapshots of an etcd use it.
 
   --cluster NAME      name of the cluster
+  --host NAME         name of this host, whose snapshots it sends
   --token TOKEN       its --initial-cluster-token
   --record FILE       cluster.json of the host
   --member URL        client URL of the member, with --cacert, --cert and --key
@@ -49,9 +52,12 @@ The flags for a bucket are those of musterd archive.
 
 type sendOptions struct {
 	archive.Sender
-	dir, record, member, ownerOf string
-	tls                          transport.TLSInfo
+	dir, host, record, member, ownerOf string
+	tls                                transport.TLSInfo
+	clusterID                          string // of the member
 }
+
+var errOtherHistory = errors.New("the newest snapshot of this host is of an earlier history, so nothing is sent")
 
 func runSend(ctx context.Context, args []string, stdout io.Writer) error {
 	var o sendOptions
@@ -59,7 +65,7 @@ func runSend(ctx context.Context, args []string, stdout io.Writer) error {
 	flags.SetOutput(io.Discard)
 	addPlaceFlags(flags, &o.Place)
 	for name, value := range map[string]*string{
-		"cluster": &o.Name, "token": &o.Token, "record": &o.record, "member": &o.member, "as-owner-of": &o.ownerOf,
+		"cluster": &o.Name, "host": &o.host, "token": &o.Token, "record": &o.record, "member": &o.member, "as-owner-of": &o.ownerOf,
 		"cacert": &o.tls.TrustedCAFile, "cert": &o.tls.CertFile, "key": &o.tls.KeyFile,
 	} {
 		flags.StringVar(value, name, "", "")
@@ -79,7 +85,7 @@ func runSend(ctx context.Context, args []string, stdout io.Writer) error {
 		return usageError{hint.Add(err, "run musterd send --help")}
 	}
 	o.dir, o.Place.URL = flags.Arg(0), flags.Arg(1)
-	file := filepath.Join(o.dir, report.SentFile(o.Name))
+	file := filepath.Join(o.dir, report.SentFile(o.Name, o.host))
 	var last report.Sent
 	if readJSON(file, &last) != nil || last.To != o.Place.URL || last.Endpoint != o.Place.Endpoint {
 		last = report.Sent{}
@@ -87,7 +93,19 @@ func runSend(ctx context.Context, args []string, stdout io.Writer) error {
 	if *looks {
 		return o.look(ctx, last, stdout)
 	}
-	return o.sendAndRecord(ctx, file, last, stdout)
+	for { // systemd starts no second run for a snapshot that is saved during this one
+		last, err = o.sendAndRecord(ctx, file, last, stdout)
+		if errors.Is(err, errOtherHistory) {
+			_, err = fmt.Fprintln(stdout, err)
+			return err
+		}
+		if err != nil {
+			return err
+		}
+		if next, _, err := o.newest(); err != nil || next.Time.Equal(last.Tried) {
+			return err
+		}
+	}
 }
 
 // lookLimit keeps muster status quick while the location is down.
@@ -107,40 +125,60 @@ func (o sendOptions) look(ctx context.Context, last report.Sent, stdout io.Write
 	return json.NewEncoder(stdout).Encode(last)
 }
 
-func (o sendOptions) sendAndRecord(ctx context.Context, file string, last report.Sent, stdout io.Writer) error {
+func (o sendOptions) sendAndRecord(ctx context.Context, file string, last report.Sent, stdout io.Writer) (report.Sent, error) {
 	result, err := o.send(ctx, last)
+	if errors.Is(err, errOtherHistory) {
+		return last, err
+	}
 	if err != nil {
 		result = last
-		result.Tried, result.Error, result.Hint = time.Now().UTC(), err.Error(), hint.Of(err)
+		result.At, result.Error, result.Hint = time.Now().UTC(), err.Error(), hint.Of(err)
+		result.Tried = result.At
 	}
 	result.To, result.Endpoint = o.Place.URL, o.Place.Endpoint
 	line, _ := json.Marshal(result) // it has only texts, times and numbers
 	if err := disk.WriteFile(vfs.Default, file, append(line, '\n')); err != nil {
-		return fmt.Errorf("record the result: %w", err)
+		return result, fmt.Errorf("record the result: %w", err)
+	}
+	if o.host != "" {
+		_ = os.Remove(filepath.Join(o.dir, report.SentFile(o.Name, ""))) // of 0.10.0; muster prefers the new file
 	}
 	switch {
 	case result.Error != "":
-		return hint.Add(fmt.Errorf("send the snapshot to %s: %s", result.To, result.Error), "%s", result.Hint)
+		return result, hint.Add(fmt.Errorf("send the snapshot to %s: %s", result.To, result.Error), "%s", result.Hint)
 	case result.Own != "":
 		_, err = fmt.Fprintf(stdout, "sent %s to %s\n", result.Own, result.To)
 	default:
 		_, err = fmt.Fprintf(stdout, "another host has sent its snapshot of %s to %s\n", result.Newest.Format(time.RFC3339), result.To)
 	}
-	return err
+	return result, err
 }
 
 // send returns an error if it has not come to ask the location.
 func (o sendOptions) send(ctx context.Context, last report.Sent) (result report.Sent, err error) {
-	snapshot, content, err := o.newest()
+	snapshot, file, err := o.newest()
+	if err != nil {
+		return result, err
+	}
+	content, err := os.Open(file)
 	if err != nil {
 		return result, err
 	}
 	defer content.Close()
+	info, err := content.Stat()
+	if err != nil {
+		return result, err
+	}
+	snapshot.Content, snapshot.Size, snapshot.Encrypted = content, info.Size(), strings.HasSuffix(file, ".age")
 	client, err := o.connect(ctx)
 	if err != nil {
 		return result, fmt.Errorf("ask the member at %s: %w", o.member, err)
 	}
 	defer client.Close() //nolint:errcheck // it was only read
+	// A restore can come between two attempts. The snapshot would then be described as one of the new cluster.
+	if revision, err := o.Revision(ctx); err == nil && (o.clusterID != snapshot.ClusterID || revision < snapshot.Revision) {
+		return result, errOtherHistory
+	}
 	var record struct{ Replaces string }
 	if err := readJSON(o.record, &record); err != nil && o.record != "" {
 		return result, err
@@ -156,32 +194,27 @@ func (o sendOptions) send(ctx context.Context, last report.Sent) (result report.
 	return o.Send(ctx, snapshot, last), nil
 }
 
-// newest opens the snapshot that musterctl backup has saved last.
-func (o sendOptions) newest() (snapshot archive.Scheduled, content *os.File, err error) {
+// newest finds the snapshot that musterctl backup has saved last on this host. Other hosts may share the directory.
+func (o sendOptions) newest() (snapshot archive.Scheduled, file string, err error) {
 	manifests, _ := filepath.Glob(filepath.Join(o.dir, o.Name+"-????????T??????Z-r*.json")) // the pattern is valid
-	if len(manifests) == 0 {
-		return snapshot, nil, fmt.Errorf("%s has no snapshot of cluster %s", o.dir, o.Name)
-	}
-	// A clock that was wrong has left files of the future.
-	var manifest string
 	var written time.Time
 	for _, name := range manifests {
-		if info, err := os.Stat(name); err == nil && !info.ModTime().Before(written) && time.Until(info.ModTime()) < time.Minute {
-			manifest, written = name, info.ModTime()
+		info, err := os.Stat(name)
+		if err != nil || info.ModTime().Before(written) || time.Until(info.ModTime()) > time.Minute { // of a clock that was wrong
+			continue
+		}
+		var manifest struct {
+			archive.Scheduled
+			Member string
+		}
+		if readJSON(name, &manifest) == nil && (o.host == "" || manifest.Member == o.host) {
+			snapshot, file, written = manifest.Scheduled, strings.TrimSuffix(name, ".json"), info.ModTime()
 		}
 	}
-	if err := readJSON(manifest, &snapshot); err != nil {
-		return snapshot, nil, err
+	if file == "" {
+		return snapshot, "", fmt.Errorf("%s has no snapshot that this host has saved of cluster %s", o.dir, o.Name)
 	}
-	if content, err = os.Open(strings.TrimSuffix(manifest, ".json")); err != nil {
-		return snapshot, nil, err
-	}
-	info, err := content.Stat()
-	if err != nil {
-		return snapshot, nil, errors.Join(err, content.Close())
-	}
-	snapshot.Content, snapshot.Size, snapshot.Encrypted = content, info.Size(), strings.HasSuffix(info.Name(), ".age")
-	return snapshot, content, nil
+	return snapshot, file, nil
 }
 
 const askLimit = 30 * time.Second
@@ -209,6 +242,7 @@ func (o *sendOptions) connect(ctx context.Context) (*clientv3.Client, error) {
 	if err != nil {
 		return nil, errors.Join(err, client.Close())
 	}
+	o.clusterID = fmt.Sprintf("%x", list.Header.ClusterId)
 	for _, m := range list.Members {
 		if !m.IsLearner && len(m.ClientURLs) > 0 {
 			o.Endpoints = append(o.Endpoints, m.ClientURLs[0])
@@ -232,14 +266,29 @@ func actAsOwner(path string) (back func() error, err error) {
 	if err := syscall.Stat(path, &owned); err != nil {
 		return nil, fmt.Errorf("read the owner of %s: %w", path, err)
 	}
-	user, group := os.Geteuid(), os.Getegid()
-	if int(owned.Uid) == user {
+	self, group := os.Geteuid(), os.Getegid()
+	if int(owned.Uid) == self {
 		return func() error { return nil }, nil
 	}
-	if err := errors.Join(syscall.Setegid(int(owned.Gid)), syscall.Seteuid(int(owned.Uid))); err != nil {
+	if err := errors.Join(syscall.Setgroups(groupsOf(owned.Uid)), syscall.Setegid(int(owned.Gid)), syscall.Seteuid(int(owned.Uid))); err != nil {
 		return nil, fmt.Errorf("become the owner of %s: %w", path, err)
 	}
-	return func() error { return errors.Join(syscall.Seteuid(user), syscall.Setegid(group)) }, nil
+	return func() error { return errors.Join(syscall.Seteuid(self), syscall.Setegid(group)) }, nil
+}
+
+// groupsOf returns the groups through which a user may write. An owner without an account has none.
+func groupsOf(id uint32) (groups []int) {
+	owner, err := user.LookupId(fmt.Sprint(id))
+	if err != nil {
+		return nil
+	}
+	ids, _ := owner.GroupIds() // without them the location refuses, and says so
+	for _, text := range ids {
+		if group, err := strconv.Atoi(text); err == nil {
+			groups = append(groups, group)
+		}
+	}
+	return groups
 }
 
 // extendTimeout returns a function that lets systemd count the timeout of the unit from the last call.

@@ -80,8 +80,9 @@ func TestRestoreNamesTheNewestReadableState(t *testing.T) {
 		if s.key != nil {
 			identities = append(identities, s.key)
 		}
-		changes, err := archive.Point{}.Changes(s.Context(), store, []byte("k1"), nil, filepath.Join(s.TempDir(), "work"), identities)
-		if err != nil || len(changes) != 1 || !changes[0].To.Equal(last) || !strings.Contains(changes[0].Stopped, "/log-") {
+		keys := []archive.Followed{{Key: []byte("k1")}}
+		changes, err := archive.Point{}.Changes(s.Context(), store, keys, nil, filepath.Join(s.TempDir(), "work"), identities)
+		if err != nil || !changes.Keys[0].To.Equal(last) || !strings.Contains(changes.Keys[0].Stopped, "/log-") {
 			s.Errorf("the changes of a key: %+v, %v", changes, err)
 		}
 		if s.key != nil && f == leavesHalf { // only the key tells it from the last object of a killed leader

@@ -39,8 +39,13 @@ func TestChangesOfAKey(t *testing.T) {
 	check(t, err)
 	awaitArchived(t, store, servers)
 
-	spans, err := archive.Point{}.Changes(ctx, store, []byte("/a/key"), regexp.MustCompile("2$"), filepath.Join(t.TempDir(), "work"), nil)
+	keys := []archive.Followed{{Key: []byte("/a/key"), Related: regexp.MustCompile("2$")}}
+	segment, err := archive.Point{}.Changes(ctx, store, keys, regexp.MustCompile("2$"), filepath.Join(t.TempDir(), "work"), nil)
 	check(t, err)
+	if !slices.Equal(segment.Names, []string{"/a/key2"}) || segment.Earlier {
+		t.Errorf("the segment is %+v", segment)
+	}
+	spans := segment.Keys
 	if c := spans[0].Changes; c[0].Related.LastCreation.IsZero() || c[1].Related != (archive.Activity{}) || !c[2].Related.FirstDeletion.Equal(c[2].Time) {
 		t.Errorf("the related key: %+v", c)
 	}

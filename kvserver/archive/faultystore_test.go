@@ -2,6 +2,7 @@ package archive_test
 
 import (
 	"bytes"
+	"context"
 	"encoding/pem"
 	"fmt"
 	"io"
@@ -50,6 +51,8 @@ const (
 	stallsAnswer    fault = "stops in the middle of one answer"
 	withholdsAnswer fault = "withholds one answer"
 	refusesKeys     fault = "takes the keys for expired"
+	writeOnce       fault = "refuses to overwrite and to delete"
+	hangs           fault = "answers nothing"
 )
 
 var faults = []fault{
@@ -74,6 +77,8 @@ type faultyStore struct {
 	disconnect   func()
 	// onRead, unless nil, is called before an object is sent.
 	onRead atomic.Pointer[func(name string)]
+	// onHang is called when a request hangs.
+	onHang atomic.Pointer[context.CancelFunc]
 	// onDelete, unless nil, receives each deleted object whose upload has succeeded, with the time of that.
 	onDelete func(name string, stored time.Time)
 }
@@ -107,7 +112,13 @@ func (s *faultyStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if onRead := s.onRead.Load(); onRead != nil && r.Method == http.MethodGet {
 		(*onRead)(name)
 	}
+	w.Header().Set("Date", s.clock.Now().UTC().Format(http.TimeFormat))
 	switch f := s.fault.Load(); {
+	case f == hangs:
+		(*s.onHang.Load())()
+		<-r.Context().Done()
+	case f == writeOnce && (deletes || completes && len(s.find(name)) > 0):
+		refuse(http.StatusForbidden, "AccessDenied")
 	case r.Header.Get("Authorization") == "":
 		refuse(http.StatusForbidden, "AccessDenied")
 	case f == refusesKeys, !keysEnd.IsZero() && s.clock.Now().After(keysEnd):

@@ -47,6 +47,18 @@ type Span struct {
 	objects []object // snapshots first
 }
 
+// Stored returns the snapshots of the span, the oldest first.
+func (s Span) Stored() (all []report.Stored) {
+	for _, o := range s.objects[:s.Snapshots] {
+		stored := report.Stored{Name: o.name, History: s.History, Time: o.time, Size: o.size}
+		if s.Periodic {
+			stored.Revision = int64(o.last)
+		}
+		all = append(all, stored)
+	}
+	return all
+}
+
 // History returns the spans of an archive, the oldest first. There is more than one if the
 // cluster was restored or created again, if objects are missing, or if the store was unreachable
 // for so long that the log did not reach back.

@@ -121,16 +121,16 @@ func (r *reading) replay(ctx context.Context, s Span, at time.Time, state *State
 		if partly {
 			wanted = entriesUntil(logs, anchor.time, at)
 		}
-		if err := r.apply(state, m, logs[:wanted]); err != nil || wanted < len(logs) {
+		if err := r.apply(ctx, state, m, logs[:wanted]); err != nil || wanted < len(logs) {
 			return err
 		}
 	}
 	return nil
 }
 
-func (r *reading) apply(state *State, m *machine.Machine, logs []*raft.Log) error {
+func (r *reading) apply(ctx context.Context, state *State, m *machine.Machine, logs []*raft.Log) error {
 	if at := slices.IndexFunc(logs, func(l *raft.Log) bool { return l.Index == r.pass }); at >= 0 {
-		if err := state.apply(m, logs[:at+1]); err != nil {
+		if err := state.apply(ctx, m, logs[:at+1]); err != nil {
 			return err
 		}
 		if err := r.reach(state, m); err != nil {
@@ -138,7 +138,7 @@ func (r *reading) apply(state *State, m *machine.Machine, logs []*raft.Log) erro
 		}
 		logs = logs[at+1:]
 	}
-	return state.apply(m, logs)
+	return state.apply(ctx, m, logs)
 }
 
 func (r *reading) reach(state *State, m *machine.Machine) error {
@@ -206,12 +206,24 @@ func readEntries(ctx context.Context, store Store, o object, identities []age.Id
 // applyBatch is how many entries are applied at once.
 const applyBatch = 64
 
-func (s *State) apply(m *machine.Machine, logs []*raft.Log) error {
+// applyLog also frees the disk of what the entries compact. Otherwise a replay would keep every write.
+func applyLog(ctx context.Context, m *machine.Machine, logs []*raft.Log) error {
+	compacted := m.CompactedRevision()
+	if err := replica.ApplyLog(m, logs); err != nil || m.CompactedRevision() == compacted {
+		return err
+	}
+	if err := m.Space().Scrub(ctx); err != nil {
+		return err
+	}
+	return m.Space().ReclaimWhenWorthwhile(ctx)
+}
+
+func (s *State) apply(ctx context.Context, m *machine.Machine, logs []*raft.Log) error {
 	for batch := range slices.Chunk(logs, applyBatch) {
 		if now := (Moment{s.Time, m.Revision()}); s.Time.Sub(s.next.Time) >= earlierBy {
 			s.Earlier, s.next = cmp.Or(s.next, now), now
 		}
-		if err := replica.ApplyLog(m, batch); err != nil {
+		if err := applyLog(ctx, m, batch); err != nil {
 			return err
 		}
 		s.Index, s.Time = batch[len(batch)-1].Index, batch[len(batch)-1].AppendedAt

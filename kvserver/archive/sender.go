@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"muster/kvserver/hint"
@@ -32,7 +34,7 @@ type Sender struct {
 	Replaces, Endpoints []string
 	// Revision returns that of the cluster, with a linearizable read.
 	Revision func(context.Context) (int64, error)
-	// Progress is called while bytes move, here or on the host that this one waits for.
+	// Progress is called while bytes move.
 	Progress func()
 }
 
@@ -49,7 +51,7 @@ type Scheduled struct {
 // Send returns what the place has afterwards, or why that is not the snapshot. last is the previous result on this host.
 func (s Sender) Send(ctx context.Context, snapshot Scheduled, last report.Sent) report.Sent {
 	run := sending{Sender: s, snapshot: snapshot, lastOwn: last.Own}
-	run.result = report.Sent{ClusterID: snapshot.ClusterID, Tried: snapshot.Time}
+	run.result = report.Sent{ClusterID: snapshot.ClusterID, Tried: snapshot.Time, At: time.Now().UTC()}
 	if last.ClusterID == snapshot.ClusterID { // a place that does not answer still has it
 		run.result.Newest, run.result.Revision = last.Newest, last.Revision
 	}
@@ -59,6 +61,9 @@ func (s Sender) Send(ctx context.Context, snapshot Scheduled, last report.Sent) 
 	}
 	if err != nil {
 		run.result.Error, run.result.Hint, run.result.Own = err.Error(), hint.Of(err), last.Own
+		if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) { // the store advises a restart, which only a member needs
+			run.result.Hint = "mount the file system that all hosts share at " + s.Place.URL + ", and make it writable for the user of the member"
+		}
 	}
 	return run.result
 }
@@ -93,32 +98,31 @@ type sending struct {
 	snapshot Scheduled
 	lastOwn  string
 	result   report.Sent
+	// parts are the incomplete objects in the last list.
+	parts []object
+	// tried is the object of this upload.
+	tried string
 }
 
 func (r *sending) send(ctx context.Context) error {
-	for {
-		own, err := r.findSeries(ctx)
-		if err == nil {
-			err = watched(ctx, func(ctx context.Context) error { return r.checkOwner(ctx, own.name) })
-		}
-		if err != nil || r.isSent(own) {
-			return err
-		}
-		release, err := r.claim(ctx, own.name)
-		if errors.Is(err, errClaimed) {
-			r.Progress()
-			continue
-		}
-		if err == nil {
-			err = r.upload(ctx, own.name)
-			release()
-		}
-		// Also after a failure: the retention may make room in a full location.
-		if failed := watched(ctx, func(ctx context.Context) error { return r.prune(ctx, own.name) }); failed != nil {
-			r.result.Warning = failed.Error()
-		}
+	own, err := r.findSeries(ctx)
+	if err == nil {
+		err = watched(ctx, func(ctx context.Context) error { return r.checkOwner(ctx, own.name) })
+	}
+	if err != nil {
 		return err
 	}
+	describe := func(ctx context.Context) error { return r.describe(ctx, own) }
+	if r.isSent(own) {
+		return watched(ctx, describe) // an earlier attempt may have left the snapshot without a head
+	}
+	undescribed := watched(ctx, describe)
+	err = r.upload(ctx, own.name)
+	// Also after a failure: the retention may make room in a full location.
+	if failed := watched(ctx, func(ctx context.Context) error { return r.prune(ctx, own.name) }); failed != nil {
+		r.result.Warning = failed.Error()
+	}
+	return cmp.Or(err, undescribed)
 }
 
 func watched(ctx context.Context, work func(context.Context) error) error {
@@ -137,7 +141,8 @@ func (r *sending) findSeries(ctx context.Context) (*series, error) {
 		return nil, err
 	}
 	own := &series{name: branchName(r.snapshot.ClusterID, 1)}
-	if all, _ := l.periodicSeries(); len(all) > 0 {
+	all, parts := l.periodicSeries()
+	if r.parts = parts; len(all) > 0 {
 		own = all[len(all)-1]
 	}
 	revision, err := r.Revision(ctx) // after the list, so that no snapshot of this history is ahead of it
@@ -161,20 +166,35 @@ func (r *sending) list(ctx context.Context, prefix string) (listing, error) {
 	return l, err
 }
 
-// isSent reports whether another host has sent the snapshot of this period. A second run on the same host is
-// the wish of an operator.
+// isSent reports whether the location has a snapshot of this period, or of a later one. A second snapshot
+// of the same host is the wish of an operator.
 func (r *sending) isSent(own *series) bool {
 	newest := own.tip()
-	isNear := newest.name != "" && newest.time.Sub(r.snapshot.Time).Abs() < r.Window
-	return isNear && newest.name != r.lastOwn && newest.encrypted() == r.snapshot.Encrypted
+	if newest.name == "" || newest.encrypted() != r.snapshot.Encrypted {
+		return false
+	}
+	ahead := newest.time.Sub(r.snapshot.Time)
+	if newest.name == r.lastOwn {
+		if isThisOne := ahead >= 0 && int64(newest.last) == r.snapshot.Revision; isThisOne {
+			r.result.Own = newest.name
+		}
+		return r.result.Own != ""
+	}
+	// A host with a wrong clock has left a snapshot of the future, and later ones have more writes.
+	return ahead.Abs() < r.Window || ahead > 0 && int64(newest.last) > r.snapshot.Revision
 }
 
 func (r *sending) upload(ctx context.Context, series string) error {
-	if err := watched(ctx, func(ctx context.Context) error { return r.describe(ctx, series) }); err != nil {
-		return err
-	}
 	snapshot := r.snapshot
-	name := periodicObject(series, snapshot.Time, snapshot.Revision, snapshot.Size, snapshot.Encrypted)
+	nameAt := func(at time.Time) string {
+		return periodicObject(series, at, snapshot.Revision, snapshot.Size, snapshot.Encrypted)
+	}
+	// Some stores keep the part of a failed upload, and refuse to replace it.
+	for slices.ContainsFunc(r.parts, func(o object) bool { return o.name == nameAt(snapshot.Time) }) {
+		snapshot.Time = snapshot.Time.Add(time.Second)
+	}
+	name := nameAt(snapshot.Time)
+	r.tried = name
 	err := watched(ctx, func(ctx context.Context) error {
 		return r.store.Put(ctx, name, reporting{snapshot.Content, r.Progress})
 	})
@@ -194,10 +214,11 @@ func (r *sending) upload(ctx context.Context, series string) error {
 }
 
 // describe writes the head. It keeps the replaced clusters, of which a host that has joined later knows nothing.
-func (r *sending) describe(ctx context.Context, series string) error {
-	name := series + "/" + periodicHead
+// Only a series without a head is an error, because some stores never replace an object.
+func (r *sending) describe(ctx context.Context, own *series) error {
+	name := own.name + "/" + periodicHead
 	earlier, err := readHeadAt(ctx, r.store, name)
-	if err != nil {
+	if err != nil || earlier != nil && r.isSent(own) {
 		return err
 	}
 	h := head{Format: headFormat, Revision: r.snapshot.Revision, Keys: &r.snapshot.Keys, Token: r.Token, Replaces: r.Replaces}
@@ -205,23 +226,37 @@ func (r *sending) describe(ctx context.Context, series string) error {
 	if earlier != nil && len(h.Replaces) == 0 {
 		h.Replaces = earlier.Replaces
 	}
-	return writeJSON(ctx, r.store, name, h)
+	err = writeJSON(ctx, r.store, name, h)
+	if err == nil {
+		return nil
+	}
+	// The keys may also lack the right to read it.
+	if listed, _ := entries(ctx, r.store, name, ""); len(listed) > 0 {
+		return nil
+	}
+	return err
 }
 
 // prune deletes the old snapshots of one series, and what failed uploads have left there.
 func (r *sending) prune(ctx context.Context, series string) error {
-	l, err := r.list(ctx, series+"/")
+	var clock objectstore.Clock
+	l, err := r.list(clock.In(ctx), series+"/")
 	if err != nil {
 		return err
 	}
-	// One wrong clock must not delete anything, so that of the location has to agree. It has just dated the claim.
-	storeTime := l.entries[series+"/"+claimFile].Modified
+	// One wrong clock must not delete anything, so that of the location has to agree.
+	storeTime := clock.Now()
+	for _, e := range l.entries {
+		if e.Modified.After(storeTime) {
+			storeTime = e.Modified
+		}
+	}
 	isOlder := func(o object, age time.Duration) bool {
 		return r.snapshot.Time.Sub(o.time) > age && (storeTime.IsZero() || storeTime.Sub(l.entries[o.name].Modified) > age)
 	}
 	all, parts := l.periodicSeries()
 	// Some stores list an object while another host still sends it.
-	old := slices.DeleteFunc(parts, func(o object) bool { return !o.time.Equal(r.snapshot.Time) && !isOlder(o, abandonedAge) })
+	old := slices.DeleteFunc(parts, func(o object) bool { return o.name != r.tried && !isOlder(o, abandonedAge) })
 	for _, s := range all {
 		for _, o := range s.objects[:max(0, len(s.objects)-keptSnapshots)] {
 			if isOlder(o, r.Keep) {
@@ -235,7 +270,10 @@ func (r *sending) prune(ctx context.Context, series string) error {
 		}
 	}
 	isOwn := func(name string) bool { return strings.HasPrefix(name, series+"/") && periodicName.MatchString(name) }
-	return r.store.RemoveUnfinished(ctx, r.snapshot.Time.Add(-abandonedUpload), isOwn)
+	if err := r.store.RemoveUnfinished(ctx, r.snapshot.Time.Add(-abandonedUpload), isOwn); err != nil {
+		return fmt.Errorf("remove the unfinished uploads: %w", err)
+	}
+	return nil
 }
 
 // abandonedUpload is longer than abandonedAge, because a large snapshot can take hours on a slow link.

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -43,24 +42,26 @@ func snapshotAt(revision int64) []byte {
 	return append(content, sum[:]...)
 }
 
-// period lets an hour pass, with one write, and then runs some hosts at once.
+// period lets an hour pass, with one write, and then runs some hosts one after the other.
 func (s *senders) period(hosts ...int) {
 	s.clock.Advance(time.Hour)
 	s.revision++
-	var all sync.WaitGroup
 	for _, host := range hosts {
-		all.Go(func() { s.send(host, s.clock.Now().Add(time.Duration(host)*time.Second)) })
+		s.send(host, s.clock.Now().Add(time.Duration(host)*time.Second))
 	}
-	all.Wait()
 }
 
 func (s *senders) send(host int, at time.Time) report.Sent {
+	return s.sendWith(s.t.Context(), host, at)
+}
+
+func (s *senders) sendWith(ctx context.Context, host int, at time.Time) report.Sent {
 	sender := archive.Sender{
 		Place: s.place, Keep: 4 * time.Hour, Window: 10 * time.Minute, Progress: func() {},
 		Revision: func(context.Context) (int64, error) { return s.revision, nil },
 	}
 	content := snapshotAt(s.revision)
-	s.last[host] = sender.Send(s.t.Context(), archive.Scheduled{
+	s.last[host] = sender.Send(ctx, archive.Scheduled{
 		ClusterID: s.cluster, MemberID: fmt.Sprint(host), Time: at, Revision: s.revision,
 		Size: int64(len(content)), Content: bytes.NewReader(content),
 	}, s.last[host])

@@ -1,6 +1,9 @@
 package report
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // Data is the output of musterd salvage: how complete the data directory of a member is.
 type Data struct {
@@ -82,6 +85,8 @@ type Sent struct {
 	// ClusterID is hexadecimal, and Tried is the time of the snapshot that was to be sent.
 	ClusterID string    `json:"clusterID"`
 	Tried     time.Time `json:"tried"`
+	// At is when that attempt began. Release 0.10.0 does not record it.
+	At time.Time `json:"at,omitzero"`
 	// Newest and Revision describe the newest snapshot that the location is known to have. Own is its name, if this host has sent it.
 	Newest   time.Time `json:"newest,omitzero"`
 	Revision int64     `json:"revision,omitempty"`
@@ -94,8 +99,21 @@ type Sent struct {
 	Unlisted string `json:"unlisted,omitempty"`
 }
 
-// SentFile returns the name of that file for a cluster.
-func SentFile(cluster string) string { return "." + cluster + ".sent.json" }
+// SentFile returns the name of that file for a host. Release 0.10.0 has one name for all hosts, which an empty host gives.
+func SentFile(cluster, host string) string {
+	return strings.TrimSuffix("."+cluster+"."+host, ".") + ".sent.json"
+}
+
+// Stored is a snapshot in a backup location.
+type Stored struct {
+	// Name is below the URL of the location.
+	Name    string    `json:"name"`
+	History string    `json:"history"`
+	Time    time.Time `json:"time"`
+	Size    int64     `json:"size"`
+	// Revision is known only for those of an etcd.
+	Revision int64 `json:"revision,omitempty"`
+}
 
 // Probe is the answer at /backup/probe: whether a machine can use the backup store.
 type Probe struct {

@@ -69,9 +69,24 @@ type Reader struct {
 
 // List returns the times that can be restored, oldest first.
 func (r Reader) List(ctx context.Context) ([]Span, error) {
-	var spans []Span
-	err := r.run(ctx, &spans, nil, "list", "")
+	spans, _, err := r.Catalog(ctx)
 	return spans, err
+}
+
+// Stored is a snapshot in a backup location.
+type Stored = report.Stored
+
+// Catalog is List with the snapshots of all spans.
+func (r Reader) Catalog(ctx context.Context) (spans []Span, stored []Stored, err error) {
+	var listed []struct {
+		Span
+		Stored []Stored `json:"stored"`
+	}
+	err = r.run(ctx, &listed, nil, "list", "")
+	for _, l := range listed {
+		spans, stored = append(spans, l.Span), append(stored, l.Stored...)
+	}
+	return spans, stored, err
 }
 
 // SaveOf saves the state at a time as a snapshot. A zero time is the newest state, and the zero span is any history.

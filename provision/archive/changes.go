@@ -1,14 +1,7 @@
 package archive
 
 import (
-	"context"
-	"encoding/json"
-	"fmt"
-	"os"
-	"path/filepath"
 	"time"
-
-	"muster/provision/base/scratch"
 )
 
 // The kinds of a Change.
@@ -46,34 +39,4 @@ type KeyChanges struct {
 	Changes []Change  `json:"changes"`
 	// Stopped says why the changes after To are unknown, if the history went on.
 	Stopped string `json:"stopped,omitempty"`
-}
-
-// Changes returns the changes of a key in a history, or in all if that is empty. With a time, it
-// begins at the last snapshot before that time.
-// It sets Change.Related for the other keys that match a regular expression, unless that is empty.
-func (r Reader) Changes(ctx context.Context, key, related, history string, since time.Time) (all []KeyChanges, err error) {
-	dir, remove, err := scratch.Dir(scratch.OnDisk(), "muster-changes-")
-	if err != nil {
-		return nil, err
-	}
-	defer remove()
-	flags := []string{"--key", key, "--history", history}
-	if related != "" {
-		flags = append(flags, "--related", related)
-	}
-	if !since.IsZero() {
-		flags = append(flags, "--at", since.Format(time.RFC3339Nano))
-	}
-	file := filepath.Join(dir, "changes.json")
-	if err := r.run(ctx, new(any), flags, "changes", file); err != nil {
-		return nil, err
-	}
-	text, err := os.ReadFile(file)
-	if err == nil {
-		err = json.Unmarshal(text, &all)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read the changes of the key: %w", err)
-	}
-	return all, nil
 }

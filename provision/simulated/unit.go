@@ -24,8 +24,8 @@ type service struct {
 	Type        string // simple, exec, notify or oneshot; timer for a timer, which runs nothing
 	Exec        []string
 	ExecPre     [][]string
-	ExecPost    []string // one command of a oneshot service, whose failure is ignored
-	Restart     string   // no, always, on-failure
+	Starts      string // the unit that ExecStopPost= starts, which is its only known command
+	Restart     string // no, always, on-failure
 	RestartSec  time.Duration
 	Environment []string
 	EnvFiles    []string // a leading "-" means it may be missing
@@ -127,8 +127,8 @@ func (s *service) set(o *unit.UnitOption) (err error) {
 		s.Type = o.Value
 	case "Service.ExecStart":
 		s.Exec, err = splitCommand(o.Value)
-	case "Service.ExecStartPost":
-		s.ExecPost, err = splitCommand(o.Value)
+	case "Service.ExecStopPost":
+		s.Starts, _ = strings.CutPrefix(o.Value, "-+systemctl start --no-block ")
 	case "Service.ExecStartPre":
 		var words []string
 		if words, err = splitCommand(o.Value); len(words) > 0 {

@@ -214,9 +214,7 @@ func (r *unitRun) runOnce(ctx context.Context, def *service) (result string, cle
 			if err := p.signal(syscall.SIGKILL); err != nil {
 				r.say("%v", err)
 			}
-			if clean {
-				r.runAfter(ctx, def, notify.env)
-			}
+			r.startNext(ctx, def)
 			return result, clean
 		}
 	}
@@ -249,24 +247,13 @@ func (r *unitRun) terminate(p *process, def *service) {
 	<-p.done
 }
 
-// runAfter runs the command of ExecStartPost=.
-func (r *unitRun) runAfter(ctx context.Context, def *service, notifyEnv string) {
-	if def.Type != "oneshot" || len(def.ExecPost) == 0 {
+// startNext does what ExecStopPost= says.
+func (r *unitRun) startNext(ctx context.Context, def *service) {
+	if def.Starts == "" {
 		return
 	}
-	after := *def
-	after.Exec = def.ExecPost
-	p, out, err := r.spawn(&after, notifyEnv)
-	if err != nil {
+	if err := r.supervisor.start(ctx, def.Starts, false); err != nil {
 		r.say("%v", err)
-		return
-	}
-	defer out.flush()
-	defer r.hideProcess(p.pid())
-	select {
-	case <-p.done:
-	case <-ctx.Done():
-		r.terminate(p, def)
 	}
 }
 

@@ -42,10 +42,15 @@ func recorded(dir, cluster string) ([]Manifest, error) {
 			found = append(found, *m)
 		}
 	}
-	slices.SortFunc(found, func(a, b Manifest) int {
+	Sort(found)
+	return found, nil
+}
+
+// Sort puts the newest snapshot first.
+func Sort(all []Manifest) {
+	slices.SortStableFunc(all, func(a, b Manifest) int {
 		return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(b.Revision, a.Revision), cmp.Compare(b.File, a.File))
 	})
-	return found, nil
 }
 
 func (m Manifest) present() bool {
@@ -56,12 +61,15 @@ func (m Manifest) present() bool {
 // prune removes all but the newest snapshots of the cluster that Save has put
 // into the directory under names of its own making, and returns what it has
 // removed. A file that is not recorded, or is not what was recorded, stays.
-func prune(dir string, saved Manifest, keep int) (removed []string, err error) {
-	all, err := recorded(dir, saved.Cluster)
+func prune(p Place, saved Manifest) (removed []string, err error) {
+	keep := p.Keep
+	all, err := recorded(p.Dir, saved.Cluster)
 	if err != nil {
 		return nil, err
 	}
-	all = slices.DeleteFunc(all, func(m Manifest) bool { return strings.TrimSuffix(m.File, EncryptedSuffix) != m.ownName() })
+	all = slices.DeleteFunc(all, func(m Manifest) bool {
+		return strings.TrimSuffix(m.File, EncryptedSuffix) != m.ownName() || p.OfMember && m.Member != saved.Member
+	})
 	kept, latest := 0, latestStates(all, saved, keep)
 	for _, m := range all {
 		_, err := os.Lstat(m.Path)

@@ -45,6 +45,8 @@ type Place struct {
 	// Keep is how many snapshots of the cluster stay in Dir, this one
 	// included; 0 keeps all. It has no effect with a File.
 	Keep int
+	// OfMember is for a Dir that other hosts may save to at the same time. Keep then counts for each member.
+	OfMember bool
 	// Recipient is the age public key that encrypts the snapshot; empty for none.
 	Recipient string
 	// Unencrypted keeps an operation from using the recipient of the inventory.
@@ -121,7 +123,7 @@ func (p Place) save(ctx context.Context, origin Origin, fill func(*os.File, *Man
 			return nil, err
 		}
 	}
-	part, err := p.open(origin.Cluster)
+	part, err := p.open(origin)
 	if err != nil {
 		return nil, err
 	}
@@ -135,12 +137,12 @@ func (p Place) save(ctx context.Context, origin Origin, fill func(*os.File, *Man
 		m.File = p.nameOf(&m)
 	}
 	m.Path = filepath.Join(p.Dir, m.File)
-	err = p.vacant(m.Path)
+	err = p.claim(m.Path)
 	for p.File == "" && errors.Is(err, errTaken) { // in the same second: use the next second in the name
 		m.Time = m.Time.Add(time.Second)
 		m.File = p.nameOf(&m)
 		m.Path = filepath.Join(p.Dir, m.File)
-		err = p.vacant(m.Path)
+		err = p.claim(m.Path)
 	}
 	if err != nil {
 		return nil, errors.Join(err, os.Remove(part.Name()))
@@ -148,6 +150,7 @@ func (p Place) save(ctx context.Context, origin Origin, fill func(*os.File, *Man
 	if p.Recipient != "" {
 		m.EncryptedSize, err = encrypt(ctx, part.Name(), m.Path, p.Recipient)
 		if err = errors.Join(err, os.Remove(part.Name())); err != nil {
+			_ = os.Remove(manifestPath(m.Path)) // only a claim has made one
 			return nil, err
 		}
 	} else if err := os.Rename(part.Name(), m.Path); err != nil {
@@ -158,7 +161,7 @@ func (p Place) save(ctx context.Context, origin Origin, fill func(*os.File, *Man
 	}
 	saved := &Saved{Manifest: m}
 	if p.File == "" && p.Keep > 0 {
-		saved.Removed, err = prune(p.Dir, m, p.Keep)
+		saved.Removed, err = prune(p, m)
 	}
 	return saved, err
 }
@@ -168,6 +171,21 @@ func (p Place) nameOf(m *Manifest) string {
 		return m.ownName() + EncryptedSuffix
 	}
 	return m.ownName()
+}
+
+// claim is vacant, and with OfMember keeps other hosts from the name by an empty manifest.
+func (p Place) claim(path string) error {
+	if err := p.vacant(path); err != nil || !p.OfMember {
+		return err
+	}
+	file, err := os.OpenFile(manifestPath(path), os.O_CREATE|os.O_EXCL|os.O_WRONLY, fileMode)
+	if errors.Is(err, fs.ErrExist) {
+		return errTaken
+	}
+	if err != nil {
+		return err
+	}
+	return file.Close()
 }
 
 // vacant refuses to write over anything.
@@ -183,10 +201,11 @@ func (p Place) vacant(path string) error {
 }
 
 // open opens the hidden file that a snapshot is written to, and locks it.
-func (p Place) open(cluster string) (*fileutil.LockedFile, error) {
-	name := "." + cluster + partSuffix
-	if p.File != "" {
-		name = "." + p.File + partSuffix
+func (p Place) open(origin Origin) (*fileutil.LockedFile, error) {
+	cluster := origin.Cluster
+	name := "." + cmp.Or(p.File, cluster) + partSuffix
+	if p.OfMember {
+		name = "." + cluster + "." + origin.Member + partSuffix
 	}
 	path := filepath.Join(p.Dir, name)
 	for range 10 { // the file that was opened may get its name before it is locked

@@ -229,7 +229,7 @@ func TestSaveToFile(t *testing.T) {
 func TestTwoSavesAtOnce(t *testing.T) {
 	client := startEtcd(t)
 	place := Place{Dir: t.TempDir()}
-	part, err := place.open("prod")
+	part, err := place.open(Origin{Cluster: "prod"})
 	if err != nil {
 		t.Fatal(err)
 	}

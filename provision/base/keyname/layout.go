@@ -55,6 +55,9 @@ const (
 	nodePorts       = "/ranges/servicenodeports"
 )
 
+// Markers is a regular expression for the keys that a Detector needs to see.
+const Markers = "(" + systemNamespace + "|" + nodePorts + ")$"
+
 // Detector finds the layout of a store from the names of its keys.
 type Detector struct{ markers map[string]bool }
 

@@ -1,37 +1,37 @@
 package collector
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
-	"strings"
 	"time"
 
 	"muster/kvserver/report"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/host/desired"
 	"muster/provision/inventory"
 	"muster/provision/remote"
 	"muster/templates"
 )
 
-// sentScript prints the file $1, as the command in its other arguments corrects it. Other checks report a missing program.
+// sentScript prints the file $1, or else $2, as the command in its other arguments corrects it. Other checks report a missing program.
 const sentScript = `file=$1
-shift
+[ -e "$file" ] || file=$2
+shift 2
 if [ $# -gt 0 ] && [ -x "$1" ]; then "$@"; elif [ -e "$file" ]; then cat "$file"; fi`
 
 // lookCommand has the sender list the location with the settings that are installed. It is empty if none are.
 func lookCommand(h Host) ([]string, error) {
-	_, settings, err := templates.ReadUnit(h.Facts.Files[h.Want.Paths.BackupUnits()[0]].Text)
-	at := slices.IndexFunc(settings, func(s templates.Setting) bool {
-		return s.Name == "Service/ExecStartPost" && strings.HasPrefix(s.Value, "-"+h.Want.Paths.Sender+" send ")
-	})
-	if at < 0 {
-		return nil, err
+	unit, installed := h.Facts.Files[h.Want.Paths.SendUnit()]
+	if !installed {
+		return nil, nil
 	}
-	words, err := templates.SplitCommand(settings[at].Value[1:], func(string) string { return "" })
-	if err != nil {
+	words, _, err := templates.ReadUnit(unit.Text)
+	if err != nil || len(words) < 2 {
 		return nil, err
 	}
 	return slices.Insert(words, 2, "--look"), nil
@@ -41,12 +41,12 @@ func lookCommand(h Host) ([]string, error) {
 // If looks is set, the host also lists the location.
 func ReadSent(ctx context.Context, cluster *inventory.Cluster, h Host, looks bool) Reading[report.Sent] {
 	b := cluster.Backup
-	file := path.Join(b.Directory, report.SentFile(cluster.Name))
+	file := path.Join(b.Directory, report.SentFile(cluster.Name, h.Name))
 	var sent report.Sent
 	if err := needRoot(h.Remote); err != nil {
 		return readingOf(sent, err)
 	}
-	args := []string{file}
+	args := []string{file, path.Join(b.Directory, report.SentFile(cluster.Name, ""))}
 	if looks {
 		command, err := lookCommand(h)
 		if err != nil {
@@ -89,6 +89,7 @@ func (r *Result) useSent(b *diagnosis.Backup) {
 		}
 	}
 	b.LeaderUnread = true
+	results := map[string]report.Sent{}
 	for i, h := range r.Evidence.Hosts {
 		b.LeaderUnread = b.LeaderUnread && (cluster == "" || h.Sent.State != Present && h.Sent.State != Absent)
 		sent := h.Sent.Value
@@ -96,14 +97,29 @@ func (r *Result) useSent(b *diagnosis.Backup) {
 		if h.Sent.State != Present || !ours {
 			continue
 		}
-		if at := newest.Add(-r.Hosts[i].ClockOffset); !newest.IsZero() && at.After(b.Complete) && at.Sub(r.Now) < time.Minute {
+		offset := r.Hosts[i].ClockOffset
+		if at := newest.Add(-offset); !newest.IsZero() && at.After(b.Complete) && at.Sub(r.Now) < time.Minute {
 			b.Complete = at
 		}
-		if sent.Error != "" {
-			b.Unsent, b.Error, b.Hint = append(b.Unsent, h.Name), sent.Error, sent.Hint
-		} else if sent.Unlisted != "" && len(b.Unsent) == 0 {
-			b.Error, b.Hint = h.Name+" cannot read "+b.To+": "+sent.Unlisted, sent.Hint
-		}
-		b.PruneFailed = b.PruneFailed || sent.Warning != "" && sent.Error == "" && !newest.Before(b.Complete)
+		sent.Tried, sent.At = sent.Tried.Add(-offset), cmp.Or(sent.At, sent.Tried).Add(-offset)
+		results[h.Name] = sent
 	}
+	useFailures(b, results)
+}
+
+// useFailures takes the latest error. That of one host does not count while the location has a snapshot of its period.
+func useFailures(b *diagnosis.Backup, results map[string]report.Sent) {
+	names := slices.SortedFunc(maps.Keys(results), func(x, y string) int { return cmp.Or(results[x].At.Compare(results[y].At), cmp.Compare(x, y)) })
+	isListed := slices.ContainsFunc(names, func(name string) bool { return results[name].Unlisted == "" })
+	for _, name := range names {
+		switch sent := results[name]; {
+		case sent.Error != "" && sent.Tried.Sub(b.Complete) > desired.SendWindow(b.Every):
+			b.Unsent, b.Error, b.Hint = append(b.Unsent, name), sent.Error, sent.Hint
+		case !isListed && len(b.Unsent) == 0:
+			b.Error, b.Hint = name+" cannot read "+b.To+": "+sent.Unlisted, sent.Hint
+		case sent.Error == "" && sent.Own != "": // only a host that has sent has run the retention
+			b.PruneFailed, b.PruneError = sent.Warning != "", sent.Warning
+		}
+	}
+	slices.Sort(b.Unsent)
 }

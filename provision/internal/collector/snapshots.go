@@ -1,7 +1,6 @@
 package collector
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -31,31 +30,49 @@ func manifests(all []Snapshot) (found []snapshot.Manifest) {
 	return found
 }
 
+// OnHosts joins the scheduled snapshots of hosts, the newest first. One in a shared directory is listed once.
+func OnHosts(ofHosts ...[]Snapshot) []snapshot.Manifest {
+	seen := map[string]bool{}
+	all := slices.DeleteFunc(manifests(slices.Concat(ofHosts...)), func(m snapshot.Manifest) bool {
+		again := seen[m.Member+"/"+m.File]
+		seen[m.Member+"/"+m.File] = true
+		return again
+	})
+	snapshot.Sort(all)
+	return all
+}
+
+// WorkstationSnapshots returns those of muster backup in a directory, and those that operations have saved before a
+// change, each the newest first. A folder that cannot be read hides no other.
+func WorkstationSnapshots(cluster *inventory.Cluster, dir string) (saved, automatic []snapshot.Manifest, err error) {
+	root := workstation.BackupsBesidePKI(cluster)
+	saved, unlisted := snapshot.List(dir, cluster.Name)
+	entries, unread := os.ReadDir(root)
+	failed := slices.DeleteFunc([]error{unlisted, unread}, func(err error) bool { return errors.Is(err, fs.ErrNotExist) })
+	for _, e := range entries {
+		if name := strings.TrimSuffix(e.Name(), ofCopy); !e.Type().IsRegular() && (name == "recover" || strings.HasPrefix(name, "before-")) {
+			found, err := workstation.Snapshots(filepath.Join(root, e.Name()), cluster.Name)
+			automatic, failed = append(automatic, found...), append(failed, err)
+		}
+	}
+	snapshot.Sort(automatic)
+	return saved, automatic, errors.Join(failed...)
+}
+
+// ofCopy ends the names of the folders of a copy of the cluster.
+const ofCopy = "-of-copy"
+
 // localSnapshots leaves out before-restore, whose states the operator has given up.
 func localSnapshots(cluster *inventory.Cluster) (found []Snapshot, err error) {
-	all, err := snapshot.List(workstation.Dir(cluster), cluster.Name)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	saved, automatic, err := WorkstationSnapshots(cluster, workstation.Dir(cluster))
+	if err != nil {
 		return nil, err
 	}
-	root := workstation.BackupsBesidePKI(cluster)
-	entries, err := os.ReadDir(root)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
-	for _, e := range entries {
-		name, ofCopy := strings.CutSuffix(e.Name(), "-of-copy")
-		if e.Type().IsRegular() || ofCopy != workstation.IsSeparate(cluster) || name == "before-restore" || name != "recover" && !strings.HasPrefix(name, "before-") {
-			continue
-		}
-		automatic, err := workstation.Snapshots(filepath.Join(root, e.Name()), cluster.Name)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, automatic...)
-	}
-	slices.SortStableFunc(all, func(a, b snapshot.Manifest) int {
-		return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(b.Revision, a.Revision))
-	})
+	all := append(saved, slices.DeleteFunc(automatic, func(m snapshot.Manifest) bool {
+		name, isOfCopy := strings.CutSuffix(filepath.Base(filepath.Dir(m.Path)), ofCopy)
+		return isOfCopy != workstation.IsSeparate(cluster) || name == "before-restore"
+	})...)
+	snapshot.Sort(all)
 	for _, m := range all {
 		found = append(found, Snapshot{m, m.Path})
 	}

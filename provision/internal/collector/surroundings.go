@@ -2,6 +2,7 @@ package collector
 
 import (
 	_ "embed"
+	"encoding/json"
 	"path"
 	"regexp"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"muster/provision/internal/diagnosis"
 	"muster/provision/inventory"
 	"muster/provision/onhost/diskroom"
+	"muster/provision/snapshot"
 )
 
 // surroundingsScript tells whether the program $3 is missing, which other pods may be in the place of the
@@ -59,6 +61,11 @@ func parseSurroundings(output string, backup *inventory.Backup, h *Host) (s diag
 			for size := range strings.FieldsSeq(text) {
 				bytes, _ := strconv.ParseInt(size, 10, 64) // stat prints only numbers
 				s.SnapshotBytes += bytes
+			}
+		case "newest":
+			var m snapshot.Manifest
+			if json.Unmarshal([]byte(text), &m) == nil {
+				s.Newest = diagnosis.SavedSnapshot{Time: m.Time, ClusterID: m.ClusterID}
 			}
 		case "disk":
 			disk, known := parseDisk(name, text)

@@ -336,7 +336,9 @@ type Backup struct {
 	// ObjectLost is when a leader last found an object missing or changed.
 	ObjectLost                  time.Time
 	SnapshotFailed, PruneFailed bool
-	Every                       time.Duration
+	// PruneError is the cause of the latter, which only the hosts of an etcd tell.
+	PruneError string `json:",omitzero"`
+	Every      time.Duration
 	// Complete and Verified are zero if that has not happened since the members started. Started is
 	// when the last of them did.
 	Complete, Verified, Started time.Time

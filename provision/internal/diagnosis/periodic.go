@@ -40,8 +40,8 @@ func (d *diagnosis) sentSnapshots(b *Backup) {
 	case b.Error != "":
 		f.What, f.Warning = failure, true
 	case b.PruneFailed:
-		f.What, f.Warning = b.To+" keeps old snapshots, because it refuses to delete them", true
-		f.Needs, f.Next, f.Remedy = BackupStore, status, "allow the keys to delete, or give the bucket an expiry rule"
+		f.What, f.Warning = "the retention in "+b.To+" has failed: "+b.PruneError, true
+		f.Needs, f.Next, f.Remedy = BackupStore, status, "give the keys the right for that, or give the bucket an expiry rule"
 	default:
 		return
 	}

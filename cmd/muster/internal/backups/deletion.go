@@ -83,6 +83,10 @@ const (
 	controllerDelay = time.Minute
 )
 
+func isDeletedInSteps(k kubeobject.Key) bool {
+	return k.IsContainer() || slices.Contains([]string{"pods", kubeobject.Claims, kubeobject.Volumes}, k.Resource)
+}
+
 // firstStep returns the position of the write that has set the deletionTimestamp. The last of the
 // changes is the deletion of the key.
 func firstStep(k kubeobject.Key, changes []archive.Change) int {
@@ -102,7 +106,7 @@ func firstStep(k kubeobject.Key, changes []archive.Change) int {
 	if k.Resource == kubeobject.Namespaces && first < last {
 		return first
 	}
-	if !k.IsContainer() && !slices.Contains([]string{"pods", kubeobject.Claims, kubeobject.Volumes}, k.Resource) {
+	if !isDeletedInSteps(k) {
 		return last
 	}
 	// These deletions begin with at least one write that deletes nothing.

@@ -14,7 +14,6 @@ import (
 	"muster/provision/base/keyname"
 	"muster/provision/hint"
 	"muster/provision/inventory"
-	"muster/provision/snapshot"
 	"muster/provision/snapshot/kubeobject"
 	"muster/provision/snapshot/partial"
 )
@@ -33,6 +32,8 @@ type KeyChanges struct {
 	Inferred bool `json:"inferred,omitempty"`
 	// BeforeEdit is the state before the last change of what was declared; nil if the key is gone, or has none.
 	BeforeEdit *Moment `json:"beforeEdit,omitempty"`
+	// Earlier reports that the backup goes further back than the spans.
+	Earlier bool `json:"earlier,omitempty"`
 	// Restore selects what the deletion has deleted.
 	Restore partial.Selection `json:"-"`
 }
@@ -43,7 +44,8 @@ type Moment struct {
 	History string    `json:"history"`
 }
 
-// KeyChanges reads the changes of a key from the continuous backup, from the time of the source on.
+// KeyChanges reads the changes of a key from the continuous backup: from the time of the source on,
+// or else back to its last deletion or edit.
 func (s Source) KeyChanges(ctx context.Context, cluster *inventory.Cluster, o provision.Options, key, etcdPrefix string) (*KeyChanges, error) {
 	want, err := s.request(cluster)
 	if errors.Is(err, errNoArchive) {
@@ -55,29 +57,26 @@ func (s Source) KeyChanges(ctx context.Context, cluster *inventory.Cluster, o pr
 	if err != nil {
 		return nil, err
 	}
-	read := changeReader(func(key, related string) ([]archive.KeyChanges, error) {
-		want.Related = related
-		return provision.ArchivedChanges(ctx, cluster, o, want, key)
+	found, err := provision.SearchArchive(ctx, cluster, o, want.Place, archive.Search{
+		Keys: followed(key), Names: keyname.Markers, History: want.History, Since: want.At,
+		Enough: func(found *archive.Found) bool { return readerOf(found).isEnough(layoutOf(found, etcdPrefix), key) },
 	})
-	return read.withDeletion(key, etcdPrefix, func(at Moment) (keyname.Layout, error) {
-		s.At, s.History = at.Time.Format(time.RFC3339Nano), at.History
-		opened, err := s.Open(ctx, cluster, o)
-		if err != nil {
-			return nil, err
-		}
-		defer opened.Close()
-		return snapshot.Layout(ctx, etcdPrefix, opened.File)
-	})
-}
-
-// changeReader replays the backup, as archive.Reader.Changes does.
-type changeReader func(key, related string) ([]archive.KeyChanges, error)
-
-func (read changeReader) withDeletion(key, etcdPrefix string, layoutAt func(Moment) (keyname.Layout, error)) (*KeyChanges, error) {
-	h, err := read.changes(key, "")
 	if err != nil {
 		return nil, err
 	}
+	h, err := readerOf(found).withDeletion(layoutOf(found, etcdPrefix), key, etcdPrefix)
+	if err != nil {
+		return nil, err
+	}
+	h.Earlier = found.Earlier
+	return h, nil
+}
+
+// changeReader returns the changes of a key that a search has followed.
+type changeReader func(key string, withRelated bool) []archive.KeyChanges
+
+func (read changeReader) withDeletion(layout keyname.Layout, key, etcdPrefix string) (*KeyChanges, error) {
+	h := read.changes(key, false)
 	if !slices.ContainsFunc(h.Spans, func(span archive.KeyChanges) bool { return len(span.Changes) > 0 }) {
 		if last := h.Spans[len(h.Spans)-1]; last.Stopped != "" {
 			return nil, hint.Add(fmt.Errorf("the backup has no key %s until %s, where it stops because %s", keyname.Printable(key), last.To.Local().Format(ZonedFormat), last.Stopped),
@@ -86,39 +85,25 @@ func (read changeReader) withDeletion(key, etcdPrefix string, layoutAt func(Mome
 		return nil, hint.Add(fmt.Errorf("the backup has no key %s since %s", keyname.Printable(key), h.Spans[0].From.Local().Format(ZonedFormat)),
 			"pass a whole key, such as /registry/namespaces/NAME or /registry/secrets/NAMESPACE/NAME, not a prefix; muster backup diff --keys FROM TO lists keys")
 	}
-	all := deletions(h.Spans)
-	if h.BeforeEdit != nil {
-		layout, err := layoutAt(*h.BeforeEdit)
-		if err != nil {
-			return nil, err
-		}
-		if partial.IsRecord(kubeobject.ParseKey(layout, key).Resource) {
-			h.BeforeEdit = nil
-		}
+	k, all := kubeobject.ParseKey(layout, key), deletions(h.Spans)
+	if partial.IsRecord(k.Resource) {
+		h.BeforeEdit = nil
 	}
 	if len(all) == 0 {
 		return h, nil
 	}
-	layout, err := layoutAt(all[len(all)-1].before)
-	if err != nil {
-		return nil, err
-	}
-	k, observed := kubeobject.ParseKey(layout, key), all[len(all)-1]
-	if h, err = read.infer(h, k); err != nil {
-		return nil, err
-	}
+	observed := all[len(all)-1]
+	h = read.infer(h, k)
 	all = append(all, deletions(h.Spans)...)
 	h.BeforeDeletion = &all[len(all)-1].before
-	if err := read.findContainer(h, layout, observed); err != nil {
-		return nil, err
-	}
+	read.findContainer(h, layout, observed)
 	h.Restore = selectionOf(layout, cmp.Or(h.DeletedWith, key), etcdPrefix)
 	return h, nil
 }
 
 // changes marks the changes with a deletionTimestamp, and drops the values.
-func (read changeReader) changes(key, related string) (*KeyChanges, error) {
-	spans, err := read(key, related)
+func (read changeReader) changes(key string, withRelated bool) *KeyChanges {
+	spans := read(key, withRelated)
 	h := &KeyChanges{Key: key, Spans: spans, BeforeEdit: beforeEdit(spans)}
 	for s, span := range spans {
 		if span.Changes == nil {
@@ -133,43 +118,34 @@ func (read changeReader) changes(key, related string) (*KeyChanges, error) {
 			c.Value, h.Inferred = nil, h.Inferred || object.EncryptedWith != ""
 		}
 	}
-	return h, err
+	return h
 }
 
 // infer marks the steps of the deletions of an encrypted object.
-func (read changeReader) infer(h *KeyChanges, k kubeobject.Key) (_ *KeyChanges, err error) {
+func (read changeReader) infer(h *KeyChanges, k kubeobject.Key) *KeyChanges {
 	if !h.Inferred || len(deletions(h.Spans)) == 0 {
-		return h, nil
+		return h
 	}
 	if k.IsContainer() {
-		if h, err = read.changes(h.Key, contentPattern(k)); err != nil {
-			return nil, err
-		}
+		h = read.changes(h.Key, true)
 	}
 	for _, span := range h.Spans {
 		inferDeleting(k, span.Changes)
 	}
-	return h, nil
+	return h
 }
 
 // findContainer sets DeletedWith if a deletion of the key was a part of that of a container.
-func (read changeReader) findContainer(h *KeyChanges, layout keyname.Layout, own deletion) error {
+func (read changeReader) findContainer(h *KeyChanges, layout keyname.Layout, own deletion) {
 	for _, key := range kubeobject.ParseKey(layout, h.Key).Containers() {
-		container, err := read.changes(key, "")
-		if err == nil {
-			container, err = read.infer(container, kubeobject.ParseKey(layout, key))
-		}
-		if err != nil {
-			return err
-		}
+		container := read.infer(read.changes(key, false), kubeobject.ParseKey(layout, key))
 		for _, d := range deletions(container.Spans) {
 			if d.includes(own) {
 				h.DeletedWith, h.BeforeDeletion, h.Inferred = key, &d.before, container.Inferred
-				return nil
+				return
 			}
 		}
 	}
-	return nil
 }
 
 // selectionOf selects a key, and the objects that Kubernetes deletes with it.

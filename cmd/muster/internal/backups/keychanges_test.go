@@ -14,13 +14,14 @@ import (
 // replay reads a script of encrypted writes, one per second: +KEY creates, =KEY changes and -KEY
 // deletes. "wait" takes an hour.
 func replay(script string) changeReader {
-	return func(key, related string) ([]archive.KeyChanges, error) {
+	return func(key string, withRelated bool) []archive.KeyChanges {
 		var changes []archive.Change
+		related := followed(key)[0].Related
 		for i, step := range strings.Fields(script) {
 			at, kind := stepTime(script, i), map[byte]string{'+': archive.Created, '=': archive.Changed, '-': archive.Deleted}[step[0]]
 			if name := "/k8s/" + step[1:]; name == key {
 				changes = append(changes, archive.Change{Time: at, Revision: int64(i + 1), Kind: kind, Value: []byte("k8s:enc:aesgcm:v1:one:x")})
-			} else if related != "" && regexp.MustCompile(related).MatchString(name) {
+			} else if withRelated && len(changes) > 0 && regexp.MustCompile(related).MatchString(name) {
 				if a := &changes[len(changes)-1].Related; kind == archive.Created {
 					a.LastCreation = at
 				} else if a.LastDeletion = at; a.FirstDeletion.IsZero() {
@@ -28,7 +29,7 @@ func replay(script string) changeReader {
 				}
 			}
 		}
-		return []archive.KeyChanges{{Changes: changes}}, nil
+		return []archive.KeyChanges{{Changes: changes}}
 	}
 }
 
@@ -50,13 +51,34 @@ func TestStartOfAnEncryptedDeletion(t *testing.T) {
 		{"D", "+D =D wait", "=D =D -D", "--key /k8s/D --prefix /k8s/a.b/ws/ --dependents"},
 	} {
 		script := expand(c.before + " " + c.deletion)
-		h, err := replay(script).withDeletion("/k8s/"+expand(c.key), "", func(Moment) (keyname.Layout, error) { return keyname.Layout{"/k8s/"}, nil })
+		h, err := replay(script).withDeletion(keyname.Layout{"/k8s/"}, "/k8s/"+expand(c.key), "")
 		if err != nil {
 			t.Fatal(err)
 		}
 		want := stepTime(script, len(strings.Fields(c.before))).Add(-time.Millisecond)
 		if flags := strings.Join(h.Restore.Flags(), " "); !h.BeforeDeletion.Time.Equal(want) || flags != expand(c.flags) {
 			t.Errorf("%+v: %s, off by %v", c, flags, h.BeforeDeletion.Time.Sub(want))
+		}
+	}
+}
+
+// A script that begins with a change stands for a snapshot that has the key.
+func TestSearchGoesBackToTheFirstStep(t *testing.T) {
+	expand := strings.NewReplacer("N", "namespaces/n", "S", "secrets/n/s", "P", "pods/n/p").Replace
+	for _, c := range []struct {
+		key, script string
+		enough      bool
+	}{
+		{"S", "=N =S", false},
+		{"S", "=N =S -S", true},
+		{"S", "=N =S -S =N -N", false},
+		{"S", "=N =S +P wait =N -S -P =N -N", true},
+		{"P", "=N =P -P", false},
+		{"P", "=N =P =P wait =P -P", true},
+		{"N", "+N +S =N -S -N", true},
+	} {
+		if got := replay(expand(c.script)).isEnough(keyname.Layout{"/k8s/"}, "/k8s/"+expand(c.key)); got != c.enough {
+			t.Errorf("%+v: %v", c, got)
 		}
 	}
 }

@@ -2,6 +2,7 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,11 +35,25 @@ type Source struct {
 
 // inArchive reports whether the source is a continuous backup.
 func (s Source) inArchive() bool {
-	if s.File == "" || s.At != "" || s.History != "" || strings.Contains(s.File, "://") {
+	if _, object := s.split(); s.File == "" || s.At != "" || s.History != "" || object != "" || strings.Contains(s.File, "://") {
 		return true
 	}
 	info, err := os.Stat(s.File)
 	return err == nil && info.IsDir()
+}
+
+var objectPath = regexp.MustCompile(`^(.+)/([0-9a-f]+(?:\.\d+)?/snapshot-[\dTZrB-]+\.db(\.zst)?(?:\.age)?)$`)
+
+// split returns the place and the name of a snapshot in a backup location, or else the file as it is.
+func (s Source) split() (place, object string) {
+	m := objectPath.FindStringSubmatch(s.File)
+	if m == nil {
+		return s.File, ""
+	}
+	if _, err := os.Stat(s.File); m[3] == "" && (err == nil || s.onHost()) { // that of an etcd is an ordinary snapshot
+		return s.File, ""
+	}
+	return m[1], m[2]
 }
 
 // IsSnapshot reports whether the source is a file, which Open reads without an inventory.
@@ -67,6 +82,7 @@ var errNoArchive = usage.Error(errors.New("the inventory has no continuous backu
 // Place returns where the continuous backup is.
 func (s Source) Place(cluster *inventory.Cluster) (archive.Place, error) {
 	place := provision.ArchivePlace(cluster)
+	s.File, _ = s.split()
 	if s.File != "" {
 		place.URL = s.File
 	}
@@ -93,6 +109,9 @@ func (s Source) Place(cluster *inventory.Cluster) (archive.Place, error) {
 func (s Source) request(cluster *inventory.Cluster) (want provision.ArchiveRequest, err error) {
 	if want.Place, err = s.Place(cluster); err != nil {
 		return want, err
+	}
+	if _, want.Object = s.split(); want.Object != "" && s.At+s.History != "" {
+		return want, usage.Error(fmt.Errorf("%s is one snapshot", s.File), "omit the time and the history, or pass the location instead")
 	}
 	want.History = s.History
 	want.At, err = ParseTime(s.At)
@@ -150,6 +169,7 @@ func (s Source) restoreBefore(err error) string {
 	if _, unnamed := fmt.Sscanf(hint.Of(err), report.RestoreAt, &at); unnamed != nil {
 		return ""
 	}
+	s.File, _ = s.split()
 	words := []string{"muster", "restore", "--at", at}
 	for _, given := range [][]string{{"--history", s.History}, {"--identity", s.Identity}, {s.File}} {
 		if given[len(given)-1] != "" {
@@ -176,20 +196,6 @@ func (s Source) AfterNewest(spans []archive.Span) bool {
 	return !at.IsZero() && !slices.ContainsFunc(spans, func(span archive.Span) bool { return at.Sub(span.To) < time.Second })
 }
 
-// OrNewest returns the newest snapshot of muster backup if the source names no backup and the
-// inventory has no continuous backup.
-func (s Source) OrNewest(cluster *inventory.Cluster) (Source, error) {
-	if s.File != "" || provision.ArchivePlace(cluster).URL != "" {
-		return s, nil
-	}
-	saved, err := snapshot.List(provision.BackupDir(cluster), cluster.Name)
-	if err != nil || len(saved) == 0 {
-		return s, usage.Error(errors.New("there is no backup to verify"), "save one with muster backup, or pass a file")
-	}
-	s.File = saved[0].Path
-	return s, nil
-}
-
 // Prepare sets the file and the source of a restore. A restore that was interrupted goes on
 // with its own state, unless another one is asked for. If a state of a continuous backup was
 // saved, Prepare returns it; choose is as in provision.ArchiveRequest.
@@ -209,7 +215,7 @@ func (s Source) Prepare(ctx context.Context, cluster *inventory.Cluster, o provi
 		if ago, ok := relative(normalized(s.At)); ok { // the same command must resume with the same state
 			at = ago.String()
 		}
-		request = fmt.Sprintf("%s %s %s", want.Place.URL, want.History, at)
+		request = fmt.Sprintf("%s %s %s", want.Place.URL, cmp.Or(want.Object, want.History), at)
 	}
 	if unusable != nil && request != "" {
 		return nil, unusable

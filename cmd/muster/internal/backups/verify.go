@@ -101,7 +101,7 @@ func (b Opened) time() time.Time {
 // Judge adds what status knows, if the source is the newest state of the continuous backup that the members write.
 func (v *Verification) Judge(ctx context.Context, cluster *inventory.Cluster, o provision.Options, source Source, opened Opened) {
 	place, err := source.Place(cluster)
-	if opened.State == nil || source.History != "" || err != nil || place.URL != provision.ArchivePlace(cluster).URL {
+	if _, object := source.split(); opened.State == nil || source.History+object != "" || err != nil || place.URL != provision.ArchivePlace(cluster).URL {
 		return
 	}
 	if v.Findings, v.Late, err = provision.JudgeBackup(ctx, cluster, o, opened.State.State); err != nil {

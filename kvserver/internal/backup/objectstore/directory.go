@@ -100,6 +100,11 @@ func (d directory) files(ctx context.Context, accept func(name string) bool) (en
 		if err == nil && entry.IsDir() && name != "." && (name == "lost+found" || name[0] == '.') {
 			return fs.SkipDir // directories of the file system itself, which only root can read
 		}
+		if err == nil && entry.IsDir() {
+			if info, err := entry.Info(); err == nil {
+				noteTime(ctx, info.ModTime())
+			}
+		}
 		if err == nil && entry.Type().IsRegular() && accept(name) {
 			var info fs.FileInfo
 			if info, err = entry.Info(); err == nil {

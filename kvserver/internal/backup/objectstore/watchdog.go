@@ -122,6 +122,10 @@ func (t watchedTransport) RoundTrip(request *http.Request) (*http.Response, erro
 	}
 	response, err := t.RoundTripper.RoundTrip(request)
 	if err == nil {
+		date, _ := http.ParseTime(response.Header.Get("Date")) // zero if it has none
+		noteTime(request.Context(), date)
+	}
+	if err == nil {
 		a.advance(0)
 		response.Body = watchedBody{response.Body, a}
 	}

@@ -13,7 +13,7 @@ import (
 // Backup is what a host needs to save snapshots by itself.
 type Backup struct {
 	Directory Directory
-	Files     []File // the service, then the timer
+	Files     []File // in the order of Paths.BackupUnits
 }
 
 // oneshotRestarts is the first version of systemd that restarts a service of the type oneshot.
@@ -56,8 +56,16 @@ func backupFor(cluster *inventory.Cluster, h inventory.Host, at places) (*Backup
 	if err != nil {
 		return nil, err
 	}
+	contents := [][]byte{at.system.supported(service), timer}
+	if units.Send != nil {
+		send, err := units.RenderSend()
+		if err != nil {
+			return nil, err
+		}
+		contents = append(contents, at.system.supported(send))
+	}
 	want := &Backup{Directory: Directory{Path: b.Directory, Mode: 0o700, Owner: root, Group: root}}
-	for i, content := range [][]byte{at.system.supported(service), timer} {
+	for i, content := range contents {
 		want.Files = append(want.Files, File{Path: at.paths.BackupUnits()[i], Mode: publicMode, Owner: root, Group: root, Content: content})
 	}
 	return want, nil

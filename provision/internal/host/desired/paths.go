@@ -17,8 +17,8 @@ type Paths struct {
 	// it for the next one; a reboot, which restarts the member, removes it. Lock
 	// is held by the run that is at work.
 	RestartMark, Lock string
-	// BackupService and BackupTimer are names of units.
-	BackupService, BackupTimer string
+	// BackupService, BackupTimer and SendService are names of units.
+	BackupService, BackupTimer, SendService string
 	// Sender is where SenderProgram is, if the host has it.
 	Sender string
 }
@@ -36,14 +36,18 @@ func pathsOf(instance string) Paths {
 		Lock:          suffixed("/run/muster", instance) + ".lock",
 		BackupService: suffixed("musterd", instance) + "-backup.service",
 		BackupTimer:   suffixed("musterd", instance) + "-backup.timer",
+		SendService:   suffixed("musterd", instance) + "-backup-send.service",
 	}
 }
 
 // BackupUnits are where the units of a Backup are. They are to be gone where none
 // is wanted.
 func (p Paths) BackupUnits() []string {
-	return []string{path.Join(unitDir, p.BackupService), path.Join(unitDir, p.BackupTimer)}
+	return []string{path.Join(unitDir, p.BackupService), path.Join(unitDir, p.BackupTimer), p.SendUnit()}
 }
+
+// SendUnit is the last of them, which only the hosts of an etcd with a backup location have.
+func (p Paths) SendUnit() string { return path.Join(unitDir, p.SendService) }
 
 func suffixed(name, instance string) string {
 	if instance == "" {

@@ -28,15 +28,19 @@ func senderPath(cluster *inventory.Cluster, programs Programs) string {
 	return path.Join(programs.Dir, suffixed(SenderProgram, cluster.Instance))
 }
 
-// sendWindow is more than the timers of two hosts differ: RandomizedDelaySec and AccuracySec have one minute each.
-const sendWindow = 3 * time.Minute
+// SendWindow returns how far apart the snapshots of one period can be; the period is 0 if it is unknown.
+func SendWindow(period time.Duration) time.Duration {
+	const longest = 3 * time.Minute // RandomizedDelaySec and AccuracySec have one minute each
+	return min(longest, cmp.Or(period/2, longest))
+}
 
 func sendFor(cluster *inventory.Cluster, h inventory.Host, at places) *templates.Send {
 	b := cluster.Backup
 	in := func(file string) string { return path.Join(at.pki, file) }
-	window := min(sendWindow, cmp.Or(calendar.MaxGap(b.Schedule)/2, sendWindow))
-	send := &templates.Send{Program: senderPath(cluster, at.programs(h)), To: b.To, Args: []templates.Argument{
+	window := SendWindow(calendar.MaxGap(b.Schedule))
+	send := &templates.Send{Service: at.paths.SendService, Program: senderPath(cluster, at.programs(h)), To: b.To, Args: []templates.Argument{
 		{Flag: "cluster", Value: cluster.Name},
+		{Flag: "host", Value: h.Name},
 		{Flag: "token", Value: cluster.Token},
 		{Flag: "record", Value: at.paths.Record},
 		{Flag: "member", Value: h.ClientURL()},

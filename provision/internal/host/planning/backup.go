@@ -49,6 +49,11 @@ func (c *comparison) backup() {
 	if unwanted = unwanted && !slices.ContainsFunc(c.Want.Binaries, func(b desired.Binary) bool { return b.Path == sender }); unwanted {
 		c.add(plan.RemoveBackupUnit, plan.Remove, plan.File, sender) // that stops the timer
 	}
+	send := c.Want.Paths.SendUnit()
+	if _, has := c.Have.Files[send]; has && !slices.ContainsFunc(want.Files, func(f desired.File) bool { return f.Path == send }) {
+		c.add(plan.RemoveBackupUnit, plan.Remove, plan.Unit, send)
+		unwanted = true
+	}
 	c.directory(plan.MakeDirectory, want.Directory)
 	for _, f := range want.Files {
 		c.file(f, plan.WriteBackupUnit)

@@ -127,7 +127,8 @@ func (r *Removal) snapshotDirectories(h *engine.Host) []string {
 const snapshotNames = "-????????T??????Z-r*"
 
 // snapshotScript tells the files of the member $3 from those of others, which a shared directory has.
-const snapshotScript = `for file in "$1/$2"` + snapshotNames + ` "$1/.$2.part" "$1/.$2.part.age.part" "$1/.$2.sent.json"; do
+const snapshotScript = `for file in "$1/$2"` + snapshotNames + ` "$1/.$2".part "$1/.$2".part.age.part "$1/.$2".sent.json \
+	"$1/.$2.$3".part "$1/.$2.$3".part.age.part "$1/.$2.$3".sent.json; do
 	[ -e "$file" ] || continue
 	if [ ! -e "${file%.json}.json" ] || grep -qF "\"member\": \"$3\"" "${file%.json}.json"; then echo "own $file"; else echo "other $file"; fi
 done`

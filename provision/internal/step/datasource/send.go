@@ -3,6 +3,7 @@ package datasource
 import (
 	"cmp"
 	"context"
+	_ "embed"
 	"fmt"
 	"path"
 	"time"
@@ -16,11 +17,10 @@ import (
 	"muster/provision/remote"
 )
 
-// snapshotScript runs the service $1 to its end. It joins a run, but not the pause after a failed one.
-const snapshotScript = `case $(systemctl show --property=SubState "$1") in
-*auto-restart*) systemctl restart "$1" ;;
-*) systemctl start "$1" ;;
-esac`
+// snapshotScript runs the services $1 and $2 to their ends. It joins a run, but not the pause after a failed one. Only the first has to succeed.
+//
+//go:embed scripts/send.sh
+var snapshotScript string
 
 // VerifySending is VerifyBackup for an etcd. It tests a bucket from every host, and runs the scheduled
 // snapshot of each host whose last one has not reached the location. Only one of them uploads.
@@ -51,7 +51,7 @@ func onHost(h *engine.Host, err error) error {
 
 func send(ctx context.Context, s *Run, h *engine.Host) error {
 	service := h.Want.Paths.BackupService
-	readLog := "read the reason with muster exec " + h.Name + " -- journalctl -u " + service
+	readLog := "read the reason with muster exec " + h.Name + " -- journalctl -u " + service + " -u " + h.Want.Paths.SendService
 	var before report.Sent
 	// The first run may be one that began under the former unit.
 	for runs := 0; ; runs++ {
@@ -77,7 +77,7 @@ func send(ctx context.Context, s *Run, h *engine.Host) error {
 			cause := cmp.Or(read.Error, "the service has left no result")
 			return hint.Add(fmt.Errorf("its snapshot was not sent to %s: %s", s.Cluster.Backup.To, cause), readLog)
 		}
-		run := remote.Command{Label: "save and send a snapshot", Script: snapshotScript, Args: []string{service}}
+		run := remote.Command{Label: "save and send a snapshot", Script: snapshotScript, Args: []string{service, h.Want.Paths.SendService}}
 		if _, err := h.Remote.Run(ctx, run); err != nil {
 			return hint.Add(fmt.Errorf("its scheduled snapshot fails: %w", err), readLog)
 		}

@@ -35,20 +35,21 @@ func RemoveBackup(ctx context.Context, h *engine.Host, units []plan.Change) erro
 	if len(units) == 0 {
 		return nil
 	}
-	args, sentences := []string{h.Want.Paths.BackupTimer}, []string{}
+	args, sentences := []string{h.Want.Paths.BackupTimer, h.Want.Paths.SendService}, []string{}
 	for _, c := range units {
 		args, sentences = append(args, c.Name), append(sentences, "removed "+c.Name+"; existing snapshots stay")
 	}
 	return h.ChangeTogether(ctx, sentences, func(ctx context.Context) error {
 		_, err := h.Remote.Run(ctx, remote.Command{
 			Label: "remove " + h.Want.Paths.BackupTimer,
-			Script: `timer=$1
-shift
+			Script: `timer=$1 send=$2
+shift 2
 if [ -e "/etc/systemd/system/$timer" ]; then
 	systemctl stop "$timer"
 	systemctl disable "$timer"
 	systemctl stop "${timer%.timer}.service" || true # it may wait for its next attempt
 fi
+[ ! -e "/etc/systemd/system/$send" ] || systemctl stop "$send"
 rm -f -- "$@"
 systemctl daemon-reload`,
 			Args: args,
