@@ -66,6 +66,7 @@ func TestCorruptMemberIsFound(t *testing.T) {
 			stops := make([]func(), len(configs))
 			for i := range configs {
 				set(&configs[i])
+				configs[i].CompareMembers = false // it would stop the member before etcd's checks see it
 				servers[i], stops[i] = start(t, configs[i])
 			}
 			for _, server := range servers {

@@ -56,7 +56,7 @@ func TestMemberWithAWrongValueStops(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			servers, wrong, stops := withWrongValue(t, c.furtherPuts, func(c *Config) { c.CompareMembers = true })
+			servers, wrong, stops := withWrongValue(t, c.furtherPuts, func(*Config) {})
 			check := func(err error) {
 				t.Helper()
 				if err == nil || !strings.Contains(err.Error(), c.cause) || !strings.Contains(hint.Of(err), "muster replace") || report.ReasonIn(report.WithCode(err).Error()) != report.Damaged {
@@ -96,7 +96,7 @@ func TestWrongValueAtTheStartIsRecorded(t *testing.T) {
 	t.Parallel()
 	servers, wrong, stops := withWrongValue(t, 0, func(*Config) {})
 	stops[2]()
-	wrong.CompareMembers, wrong.InitialCorruptCheck, wrong.ElectionTimeout = true, true, 2*time.Second
+	wrong.InitialCorruptCheck, wrong.ElectionTimeout = true, 2*time.Second
 	if _, err := Start(wrong); !strings.Contains(hint.Of(err), "muster replace") {
 		t.Fatalf("the start ends with %v", err)
 	}
@@ -112,7 +112,7 @@ func TestWrongValueAtTheStartIsRecorded(t *testing.T) {
 func TestWrongValueRaisesTheAlarmOfEtcdsCheck(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
-	servers, _, _ := withWrongValue(t, 400, func(c *Config) { c.CorruptCheckTime = time.Second })
+	servers, _, _ := withWrongValue(t, 400, func(c *Config) { c.CorruptCheckTime, c.CompareMembers = time.Second, false })
 	if alarm := awaitAlarm(t, servers[0]); alarm.Alarm != pb.AlarmType_CORRUPT || alarm.MemberID != servers[2].replica.Member() {
 		t.Errorf("the alarm is %v, and the member with the wrong value %d", alarm, servers[2].replica.Member())
 	}

@@ -72,7 +72,7 @@ func (w *workstation) adopts(t *testing.T) {
 	if err != nil || !strings.Contains(string(text), "heartbeat-interval: \"150\"") {
 		t.Errorf("%v\n%s", err, text)
 	}
-	mustHaveDefaults(t, string(text), "heartbeat-interval")
+	mustHaveDefaults(t, string(text), "heartbeat-interval", "snapshot-count")
 	mustContain(t, w.run(t, "top", "--interval", "200ms", "-f", file), "they are from a snapshot")
 	if out, err := w.command("adopt", "-f", file, "--binary-dir", w.programs).CombinedOutput(); err == nil || !strings.Contains(string(out), "standard input is not a terminal") {
 		t.Errorf("without a question: %v\n%s", err, out)

@@ -211,7 +211,7 @@ func backupText(s provision.Status) string {
 	offHosts := slices.MaxFunc([]time.Time{b.Complete, b.OnWorkstation}, time.Time.Compare)
 	switch {
 	case offHosts.IsZero() && b.OnHosts.IsZero() && unread == "":
-		return "newest backup: none yet; muster backup saves one"
+		return "newest backup: none yet"
 	case offHosts.IsZero() && b.OnHosts.IsZero():
 		return "newest backup: none found" + unread
 	case offHosts.IsZero():

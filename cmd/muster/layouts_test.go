@@ -43,7 +43,7 @@ func withOneMember(c *inventory.Cluster) int {
 }
 
 func withoutNodes(c *inventory.Cluster) int {
-	if c.Topology != inventory.Stacked && c.Kubernetes == nil {
+	if c.Topology != inventory.Stacked && len(c.APIServers())+len(c.Resources()) == 0 {
 		return exitUsage
 	}
 	return exitOK
@@ -246,7 +246,7 @@ func (s *simulatedLayout) simulateMachines() {
 			entry.InternalAddress, s.machines[entry.Name] = "", h
 			entry.Server.ClientPort, entry.Server.PeerPort, entry.Server.MetricsPort = ports.Client, ports.Peer, ports.Metrics
 		}
-		if c.Kubernetes != nil {
+		if len(c.APIServers())+len(c.Resources()) > 0 {
 			for i := range c.Kubernetes.APIServers {
 				entry := &c.Kubernetes.APIServers[i]
 				connect(entry.Name, &entry.Address, &entry.SSH)

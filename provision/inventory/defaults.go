@@ -90,8 +90,7 @@ func (d *document) fillProtections(c *Cluster) {
 		fill(&b.Reach, DefaultBackupReach)
 	}
 
-	hasControlPlane := len(c.Resources()) == 0 && (c.Topology == Stacked || len(c.APIServers()) > 0)
-	if hasControlPlane && !d.given("kubernetes.saveKeys") && !c.Ignores("no-kubernetes-keys") {
+	if len(c.Resources()) == 0 && !d.given("kubernetes.saveKeys") && !c.Ignores("no-kubernetes-keys") {
 		fill(&c.Kubernetes, &Kubernetes{})
 		c.Kubernetes.SaveKeys = true
 	}

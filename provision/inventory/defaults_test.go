@@ -58,17 +58,17 @@ func nonZero(of reflect.Type) reflect.Value {
 func TestProtectionsAreOnUntilTheyAreNamed(t *testing.T) {
 	const etcd, musterd = "server: {binary: /etcd}\n", "map[compress-raft-log:true limit-growth:true]"
 	for extra, want := range map[string]string{
-		"":                                       musterd + " daily false",
-		"limitGrowth: false\ncompressLog: false": "map[] daily false",
-		"backup: {schedule: never}":              musterd + " never false",
-		"backup: {to: /mnt/backup}":              musterd + " daily false",
-		etcd:                                     "map[auto-compaction-retention:8h] daily false",
-		etcd + "backup: {to: /mnt/backup}":       "map[auto-compaction-retention:8h] hourly false",
+		"":                                       musterd + " daily true",
+		"limitGrowth: false\ncompressLog: false": "map[] daily true",
+		"backup: {schedule: never}":              musterd + " never true",
+		"backup: {to: /mnt/backup}":              musterd + " daily true",
+		etcd:                                     "map[auto-compaction-retention:8h] daily true",
+		etcd + "backup: {to: /mnt/backup}":       "map[auto-compaction-retention:8h] hourly true",
 		"topology: stacked":                      musterd + " daily true",
 		"kubernetes: {apiservers: [192.0.2.20]}": musterd + " daily true",
 		"topology: stacked\nkubernetes: {saveKeys: false}":               musterd + " daily false",
 		"topology: stacked\nignoreWarnings: [no-kubernetes-keys]":        musterd + " daily false",
-		"server: {binary: /etcd, flags: {auto-compaction-retention: 0}}": "map[auto-compaction-retention:0] daily false",
+		"server: {binary: /etcd, flags: {auto-compaction-retention: 0}}": "map[auto-compaction-retention:0] daily true",
 	} {
 		c, _, err := Load("muster.yaml", strings.NewReader("cluster: prod\ncontrollers: [192.0.2.10]\n"+extra), OptionalServer())
 		if err != nil {

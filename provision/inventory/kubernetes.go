@@ -22,7 +22,7 @@ type Kubernetes struct {
 	// SaveKeys makes apply copy the files that Kubernetes cannot create again
 	// from the control plane to pki.dir: the CAs of Kubernetes and of the front
 	// proxy, the key of the service accounts, and the EncryptionConfiguration.
-	// That directory then opens every Secret. Defaults to true where muster knows the control plane.
+	// That directory then opens every Secret. Without apiservers, apply looks on the controllers. Defaults to true.
 	SaveKeys bool `yaml:"saveKeys,omitempty" json:"saveKeys"`
 }
 
@@ -118,12 +118,8 @@ func (d *document) checkKubernetes(c *Cluster) {
 	if f := "kubernetes.apiservers"; d.given(f) {
 		d.checkAPIServers(f, c)
 	}
-	switch f := "kubernetes.saveKeys"; {
-	case !c.Kubernetes.SaveKeys:
-	case len(c.Kubernetes.Resources) > 0:
-		d.problem(f, "this cluster stores only some resources", "move the line to the main cluster")
-	case c.Topology != Stacked && len(c.Kubernetes.APIServers) == 0 && !d.bad["kubernetes.apiservers"]:
-		d.problem(f, "the inventory names no machine with a kube-apiserver", "list the machines under kubernetes.apiservers")
+	if c.Kubernetes.SaveKeys && len(c.Kubernetes.Resources) > 0 {
+		d.problem("kubernetes.saveKeys", "this cluster stores only some resources", "move the line to the main cluster")
 	}
 	seen := map[string]bool{}
 	for i, resource := range c.Kubernetes.Resources {

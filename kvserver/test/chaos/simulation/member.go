@@ -71,7 +71,7 @@ func (p *process) run(config kvserver.Config, stderr io.Writer) {
 // configure reads the flags that package cluster passes, and adds the settings of muster's unit.
 func (w *World) configure(arguments []string) (kvserver.Config, error) {
 	c := kvserver.Default()
-	c.AutoDisarmNoSpace, c.HandOverWhenSlow, c.RedirectWhenSlow, c.CompareMembers, c.LimitGrowth = true, true, true, true, true
+	c.AutoDisarmNoSpace, c.HandOverWhenSlow, c.RedirectWhenSlow, c.LimitGrowth = true, true, true, true
 	c.ElectionTimeout *= time.Duration(w.options.Slowdown)
 	c.Archive.Place, c.Archive.Every = bucketPlace(), cmp.Or(w.options.BackupEvery, c.Archive.Every)
 	if w.authority != nil {

@@ -40,7 +40,8 @@ func remoteBackup(c *inventory.Cluster) diagnosis.Findings {
 }
 
 func kubernetesKeys(c *inventory.Cluster) diagnosis.Findings {
-	if !kubekeys.Wanted(c) || kubekeys.Exist(c) {
+	hasControlPlane := c.Topology == inventory.Stacked || len(c.APIServers()) > 0
+	if !hasControlPlane || !kubekeys.Wanted(c) || kubekeys.Exist(c) {
 		return nil
 	}
 	const what = "the keys of Kubernetes are not saved yet"

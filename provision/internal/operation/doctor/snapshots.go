@@ -37,10 +37,11 @@ func (d *doctor) scheduledSnapshots(ctx context.Context, h *engine.Host) {
 		d.warn(diagnosis.NotChecked, h.Name, fmt.Sprintf("cannot tell when a snapshot is overdue with the schedule %q", b.Schedule), "check the age of the files in "+b.Directory)
 		return
 	}
-	result, err := h.Remote.Run(ctx, remote.Command{
-		Label: "list the scheduled snapshots", Script: snapshotTimesScript,
-		Args: append([]string{b.Directory, d.run.Cluster.Name}, h.Want.Paths.BackupUnits()...),
-	})
+	args := []string{b.Directory, d.run.Cluster.Name}
+	for _, file := range h.Want.Backup.Files {
+		args = append(args, file.Path)
+	}
+	result, err := h.Remote.Run(ctx, remote.Command{Label: "list the scheduled snapshots", Script: snapshotTimesScript, Args: args})
 	if err != nil {
 		d.findError(diagnosis.NotChecked, h.Name, "cannot check the scheduled snapshots: ", err)
 		return

@@ -22,6 +22,9 @@ const KeysStep = "kubernetes keys"
 // readKeys returns the files of the kube-apiservers that can be read, and an error for the others.
 func (p Plane) readKeys(ctx context.Context) ([]kubekeys.Live, error) {
 	machines := Machines(p.Run)
+	if len(machines) == 0 { // a kube-apiserver often runs beside a member, although the inventory does not say so
+		machines = slices.DeleteFunc(slices.Clone(p.Run.Hosts), func(h *engine.Host) bool { return h.Remote == nil })
+	}
 	found := make([][]kubekeys.Live, len(machines))
 	err := p.Run.On(machines, func(h *engine.Host) (err error) {
 		if err = Connect(ctx, p.Run, h); err == nil {

@@ -29,9 +29,9 @@ func apiServerRows() []row {
 		fix:  fixOnHost(0, "systemctl kill -s CONT kube-apiserver"),
 	}, {
 		code: "no-kubernetes-keys", by: "doctor", long: true,
-		cause: func(s *scene) { s.startAPIServer(s.endpoints()) },
-		says:  "set kubernetes.saveKeys",
-		fix:   func(s *scene, _ provision.Finding) { s.saveKeys() },
+		cause: func(s *scene) { s.startAPIServer(s.endpoints()); s.edit("saveKeys: false, ", "") },
+		says:  "run muster apply",
+		fix:   runs("muster apply"),
 	}, {
 		code: "kubernetes-keys-differ", long: true,
 		cause: func(s *scene) {
@@ -96,11 +96,11 @@ func (s *scene) startAPIServer(endpoints string) {
 	if *kubernetes == "" {
 		s.row.Skip("needs -lab.kubernetes; run make test-findings")
 	}
-	s.edit("$", "kubernetes: {apiservers: ["+s.address(0)+"]}\n")
+	s.edit("$", "kubernetes: {saveKeys: false, apiservers: ["+s.address(0)+"]}\n")
 	s.run("muster apply")
 	s.sh(`cp -u "$1/kube-apiserver" "$2"`, *kubernetes, s.machines[0].Path("/usr/bin"))
 	kubeapi.WriteKeys(s.t, s.machines[0].Path("/root"))
-	s.row.Cleanup(func() { s.root(stopAPIServer, 0) })
+	s.row.Cleanup(func() { s.root(stopAPIServer, 0); s.sh("rm -rf pki/kubernetes") })
 	s.restartAPIServer(endpoints)
 }
 
@@ -121,8 +121,7 @@ func (s *scene) awaitKubernetes() {
 }
 
 func (s *scene) saveKeys() {
-	s.row.Cleanup(func() { s.sh("rm -rf pki/kubernetes") })
-	s.edit(`kubernetes: \{`, "kubernetes: {saveKeys: true, ")
+	s.edit("saveKeys: false, ", "")
 	s.run("muster apply")
 }
 

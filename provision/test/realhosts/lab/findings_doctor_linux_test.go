@@ -44,9 +44,9 @@ func doctorRows() []row {
 			s.run(regexp.MustCompile("muster certs renew.*").FindString(f.Remedy))
 		},
 	}, {
-		code: "no-growth-limit", by: "doctor",
-		cause: func(s *scene) { s.edit("limitGrowth: true\n", ""); s.run("muster apply") },
-		says:  "add limitGrowth: true",
+		code:  "no-snapshot-room",
+		cause: func(s *scene) { s.edit("backup: {", "backup: {minFreePercent: 90, "); s.run("muster apply") },
+		says:  "lower backup.minFreePercent",
 		fix:   applyBase,
 	}, {
 		code: "no-remote-backup", by: "doctor",

@@ -38,10 +38,12 @@ func allRows() []row {
 
 // exempt are the codes without a row, each with its reason.
 var exempt = map[string]string{
-	"kubelet-stopped": "lab hosts have no kubelet; TestLifecycle/pod of the package lifecycle causes it",
-	"pod-refused":     "lab hosts have no kubelet; TestLifecycle/crowded of the package lifecycle causes it",
-	"second-manifest": "lab hosts have no kubelet; TestLifecycle/pod of the package lifecycle causes it",
-	"old-installer":   "it needs a cluster that kubeadm or kubespray has installed, and lab hosts have neither",
+	"kubelet-stopped":           "lab hosts have no kubelet; TestLifecycle/pod of the package lifecycle causes it",
+	"pod-refused":               "lab hosts have no kubelet; TestLifecycle/crowded of the package lifecycle causes it",
+	"second-manifest":           "lab hosts have no kubelet; TestLifecycle/pod of the package lifecycle causes it",
+	"disk-pressure":             "lab hosts have no kubelet",
+	"prometheus-key-opens-data": "only releases up to 0.10.0 write that key; the tests of muster monitoring plant one",
+	"old-installer":             "it needs a cluster that kubeadm or kubespray has installed, and lab hosts have neither",
 }
 
 func TestEveryFindingHasARow(t *testing.T) {

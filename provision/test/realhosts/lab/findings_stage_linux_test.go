@@ -19,7 +19,6 @@ const (
 // baseSettings leave doctor nothing to recommend.
 const baseSettings = `server: {dataDir: ` + dataDir + `}
 quota: 16MiB
-limitGrowth: true
 ignoreWarnings: [in-memory, no-renewal]
 backup: {to: s3://backups/lab, endpoint: "%s", credentials: s3-keys, every: 1s}
 `

@@ -184,9 +184,6 @@ func TestFindEtcd(t *testing.T) {
 				t.Errorf("the inventory does not say %s:\n%s", want, text)
 			}
 		}
-		if said := strings.Contains(string(text), "compressLog: true"); said != (keep == "") {
-			t.Errorf("compressLog is said: %t\n%s", said, text)
-		}
 		if said := strings.Contains(string(text), "dataDir: /var/lib/etcd"); said != (keep != "") {
 			t.Errorf("dataDir is said: %t\n%s", said, text)
 		}

@@ -28,7 +28,9 @@ func (l *lab) plannedTexts() []string {
 func TestBackupTimer(t *testing.T) {
 	t.Parallel()
 	const dir = "/var/backups/muster"
+	const none = "backup: {schedule: never}\n"
 	l := newLab(t, 1)
+	l.load(none)
 	l.mustApply()
 	l.put(0, "k", "v")
 
@@ -84,7 +86,7 @@ func TestBackupTimer(t *testing.T) {
 	}
 
 	// No backups are wanted any more.
-	l.load("")
+	l.load(none)
 	if planned := l.plannedTexts(); len(planned) != 2 || !strings.HasPrefix(planned[0], "controller-0: "+string(plan.Remove)+" unit ") {
 		t.Errorf("planned %q", planned)
 	}
@@ -95,7 +97,7 @@ func TestBackupTimer(t *testing.T) {
 	if left, err := snapshot.List(l.hosts[0].Path(dir), "test"); err != nil || len(left) != 2 {
 		t.Errorf("what was saved: %v, %v", left, err)
 	}
-	l.load("backup: {}\n")
+	l.load("")
 	l.mustApply()
 	l.mustReset(provision.ResetOptions{})
 	if exists(t, l.hosts[0].Path("/etc/systemd/system/musterd-backup.service")) {

@@ -105,6 +105,19 @@ func (a apiServer) savedCAKey() string {
 	return string(saved.Current[kubekeys.CAKey])
 }
 
+func TestKeysOfAnUnlistedAPIServerOnAControllerAreSaved(t *testing.T) {
+	t.Parallel()
+	a := apiServer{newLab(t, 1), 0}
+	a.mustApply()
+	a.start("/system.slice/kube-apiserver.service", "998")
+	key := a.install()
+	for _, want := range []int{1, 0} {
+		if changes := a.mustApply().Changes; changes != want || a.savedCAKey() != key {
+			t.Fatalf("%d changes, want %d: %q", changes, want, a.events.texts(engine.Changed))
+		}
+	}
+}
+
 func TestKeysOfKubernetesAreSaved(t *testing.T) {
 	t.Parallel()
 	a := newAPIServer(t)
@@ -117,11 +130,12 @@ func TestKeysOfKubernetesAreSaved(t *testing.T) {
 	}
 	a.start("/system.slice/kube-apiserver.service", "998")
 	key := a.install()
+	a.describe("saveKeys: false, ", "")
 	if a.mustApply(); kubekeys.Exist(a.cluster) {
-		t.Fatal("the keys were saved without the user's choice")
+		t.Fatal("the keys were saved against the user's choice")
 	}
 
-	a.describe("saveKeys: true, ", "")
+	a.describe("", "")
 	a.statusSays("are not saved yet")
 	for _, want := range []int{1, 0} {
 		if changes := a.mustApply().Changes; changes != want || a.savedCAKey() != key {

@@ -95,7 +95,8 @@ func TestMembersHaveBothAddressesWhileTheyMove(t *testing.T) {
 	if restarts += applyUntil(2, both); restarts != 3 {
 		t.Errorf("%d restarts", restarts)
 	}
-	if p := l.mustPlan(); p.Len() != 3 || planning.Restarts(p.Changes) {
+	// Each host is left with its peer certificate, and the address in the unit of its timer.
+	if p := l.mustPlan(); p.Len() != 3*3 || planning.Restarts(p.Changes) {
 		t.Errorf("after the last member has moved, the plan is %+v", p.Changes)
 	}
 	l.mustApply()

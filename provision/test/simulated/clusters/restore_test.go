@@ -148,8 +148,18 @@ func TestRestore(t *testing.T) {
 	if err := json.Unmarshal([]byte(l.sh(2, "cat /etc/muster/cluster.json")), &record); err != nil {
 		t.Fatal(err)
 	}
-	state := fmt.Sprintf(`{"snapshot":%q,"begun":"2026-01-01T00:00:00Z","moved":true}`, record.Snapshot)
-	l.sh(2, "echo '"+state+"' > /etc/muster/restore.json")
+	leave := func(more string) {
+		l.sh(2, fmt.Sprintf(`echo '{"snapshot":%q,"begun":"2026-01-01T00:00:00Z","moved":true%s}' >/etc/muster/restore.json`, record.Snapshot, more))
+	}
+	leave("") // as 0.8.0 wrote it
+	if _, err := provision.Apply(l.context(), l.cluster, l.opts); err == nil || !strings.Contains(err.Error(), "0.8.0 or earlier") {
+		t.Errorf("apply with the record of an old restore: %v", err)
+	}
+	var members []string
+	for _, h := range l.cluster.Hosts {
+		members = append(members, h.Name+"="+h.PeerURL())
+	}
+	leave(fmt.Sprintf(`,"members":%q`, strings.Join(members, ",")))
 	l.mustRestore(saved.Path, func(restore.Loss) (bool, error) { return false, errors.New("asked") })
 	if again := l.mustApply(); again.Changes != 0 || again.Status.ClusterID != report.Status.ClusterID {
 		t.Errorf("%d changes afterwards: %q", again.Changes, l.events.texts(engine.Changed))

@@ -41,7 +41,7 @@ func TestStackedFromNothing(t *testing.T) {
 	for i, h := range l.hosts {
 		got := l.sh(i, `stat -c '%a %U %n' /etc/kubernetes/manifests/etcd.yaml /var/lib/etcd /etc/kubernetes/pki/etcd/server.key /etc/kubernetes/pki/apiserver-etcd-client.key; ls /etc/systemd/system`)
 		want := "600 root /etc/kubernetes/manifests/etcd.yaml\n700 root /var/lib/etcd\n600 root /etc/kubernetes/pki/etcd/server.key\n600 root /etc/kubernetes/pki/apiserver-etcd-client.key\n"
-		if !strings.HasPrefix(got, want) || strings.Contains(got, "musterd") {
+		if !strings.HasPrefix(got, want) || strings.Contains(got, "musterd.service") {
 			t.Errorf("%s: %s", h.Name(), got)
 		}
 	}

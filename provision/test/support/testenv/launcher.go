@@ -91,6 +91,11 @@ func main() {
 		os.Stdout.WriteString("etcd Version: " + version.Version + "\n")
 		return
 	}
+	for i, arg := range os.Args { // the real etcd is newer than some of the versions
+		if arg == "--experimental-initial-corrupt-check=true" {
+			os.Args[i] = "--feature-gates=InitialCorruptCheck=true"
+		}
+	}
 	panic(syscall.Exec(etcd, os.Args, append(os.Environ(), "` + strings.ReplaceAll(Thrifty, " ", `", "`) + `")))
 }
 `,
