@@ -8,6 +8,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"os/user"
 	"path/filepath"
@@ -87,7 +88,11 @@ func runSend(ctx context.Context, args []string, stdout io.Writer) error {
 	o.dir, o.Place.URL = flags.Arg(0), flags.Arg(1)
 	file := filepath.Join(o.dir, report.SentFile(o.Name, o.host))
 	var last report.Sent
-	if readJSON(file, &last) != nil || last.To != o.Place.URL || last.Endpoint != o.Place.Endpoint {
+	err = readJSON(file, &last)
+	if errors.Is(err, fs.ErrNotExist) { // the last upload was by 0.10.0
+		err = readJSON(filepath.Join(o.dir, report.SentFile(o.Name, "")), &last)
+	}
+	if err != nil || last.To != o.Place.URL || last.Endpoint != o.Place.Endpoint {
 		last = report.Sent{}
 	}
 	if *looks {

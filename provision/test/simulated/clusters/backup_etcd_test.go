@@ -67,6 +67,11 @@ func sendsSnapshots(t *testing.T, topology string) {
 		t.Fatalf("after two runs of apply, the location has %+v, and status says %+v", spans, s)
 	}
 
+	l.sh(0, "cd /var/backups/muster && mv .test.controller-0.sent.json .test.sent.json")
+	if s := l.status().Backups; s.Complete.IsZero() || len(s.Problems) > 0 {
+		t.Errorf("with the record of an upload by 0.10.0: %+v", s)
+	}
+
 	l.put(0, "k1", "v")
 	refuses.Store(true)
 	if s := l.status(); len(s.Backups.Problems) != 1 || !strings.Contains(s.Backups.Problems[0], "cannot read") {
