@@ -8,8 +8,8 @@ import (
 )
 
 func TestNewestSnapshot(t *testing.T) {
-	of := func(path, cluster string, revision int64, hour time.Duration) []snapshot.Manifest {
-		m := snapshot.Manifest{Path: path, Time: time.Unix(0, 0).Add(hour * time.Hour)}
+	of := func(path, cluster string, revision, hour int64) []snapshot.Manifest {
+		m := snapshot.Manifest{Path: path, Time: time.Unix(hour*3600, 0)}
 		m.ClusterID, m.Revision = cluster, revision
 		return []snapshot.Manifest{m}
 	}

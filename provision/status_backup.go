@@ -2,6 +2,7 @@ package provision
 
 import (
 	"cmp"
+	"path"
 	"time"
 
 	"muster/provision/internal/collector"
@@ -18,6 +19,8 @@ type BackupStatus struct {
 	Problems []string  `json:"problems,omitempty"`
 	// Periodic reports that the location gets the scheduled snapshots of an etcd. Complete is then the time of the newest one.
 	Periodic bool `json:"periodic,omitempty"`
+	// Directory is the location if that is a directory which no second host is known to share, so that it may be on the host.
+	Directory string `json:"directory,omitempty"`
 	// OnHosts and OnWorkstation are the times of the newest snapshots of the present history there; zero if none was found.
 	OnHosts       time.Time `json:"onHosts,omitzero"`
 	OnWorkstation time.Time `json:"onWorkstation,omitzero"`
@@ -45,8 +48,12 @@ func (b *BackupStatus) addSnapshots(r *collector.Result, clusterID string) {
 	if r.Evidence.Snapshots.State == collector.Failed {
 		b.Unread = append(b.Unread, "this workstation")
 	}
-	if to := r.Evidence.Setup.BackupTo; to != "" && b.Complete.IsZero() {
+	to := r.Evidence.Setup.BackupTo
+	if to != "" && b.Complete.IsZero() {
 		b.Unread = append(b.Unread, to)
+	}
+	if path.IsAbs(to) && (len(r.Hosts) == 1 || len(r.Findings.With(diagnosis.BackupNotShared)) > 0) {
+		b.Directory = to
 	}
 }
 

@@ -77,8 +77,8 @@ func TestPrometheusGetsNoKeyOfAnEtcd(t *testing.T) {
 		mustContain(t, string(text), want...)
 	}
 
-	for days, wantsNewRules := range map[time.Duration]bool{0: false, 300: true} {
-		copies, err := store.Copies(time.Now().Add(days * 24 * time.Hour))
+	for days, wantsNewRules := range map[int]bool{0: false, 300: true} {
+		copies, err := store.Copies(time.Now().AddDate(0, 0, days))
 		opens := slices.ContainsFunc(copies, func(c pki.Copy) bool { return c.OpensData })
 		if due := slices.ContainsFunc(copies, func(c pki.Copy) bool { return c.Due }); err != nil || !opens || due != wantsNewRules {
 			t.Errorf("after %d days the exports are %+v: %v", days, copies, err)

@@ -39,7 +39,7 @@ host again as a new member.`,
 		RunE: func(cmd *cobra.Command, args []string) error { return a.remove(cmd.Context(), flags, args[0], data) },
 	}
 	f := cmd.Flags()
-	f.BoolVar(&data, "data", false, "also delete the data of the member")
+	f.BoolVar(&data, "data", false, "also delete the data of the member, and its scheduled snapshots")
 	f.BoolVarP(&flags.yes, "yes", "y", false, "skip the confirmation")
 	flags.addLose(f, "that --data deletes writes which only this member has")
 	f.IntVar(&flags.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")

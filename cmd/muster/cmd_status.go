@@ -216,7 +216,7 @@ func backupText(s provision.Status) string {
 		return "newest backup: none found" + unread
 	case offHosts.IsZero():
 		return "newest backup: " + age(b.OnHosts) + ", only on the hosts" + unread
-	case b.OnHosts.Sub(offHosts) > samePeriod:
+	case b.OnHosts.After(b.OnWorkstation) && b.OnHosts.Sub(b.Complete) > samePeriod:
 		return "newest backup: " + age(b.OnHosts) + ", only on the hosts; off the hosts: " + age(offHosts) + unread
 	case b.Complete.IsZero() || b.OnWorkstation.Sub(b.Complete) > samePeriod:
 		return "newest backup: " + age(offHosts) + ", off the hosts, on this workstation" + unread
@@ -226,8 +226,12 @@ func backupText(s provision.Status) string {
 
 func locationText(s provision.Status) string {
 	b := s.Backups
+	state := b.Complete.Local().Format(timeFormat) + agoText(time.Since(b.Complete)) + ", off the hosts"
+	if b.Directory != "" {
+		state += " only if " + b.Directory + " is"
+	}
 	if b.Periodic {
-		return fmt.Sprintf("backup location: newest snapshot of %s%s, off the hosts", b.Complete.Local().Format(timeFormat), agoText(time.Since(b.Complete)))
+		return "backup location: newest snapshot of " + state
 	}
 	verified := "not verified yet"
 	switch {
@@ -237,7 +241,7 @@ func locationText(s provision.Status) string {
 		// One member verifies, and its metrics, which also have its release, may be the missing ones.
 		verified = "last verification unknown"
 	}
-	return fmt.Sprintf("continuous backup: complete %s%s, off the hosts, %s", b.Complete.Local().Format(timeFormat), agoText(time.Since(b.Complete)), verified)
+	return "continuous backup: complete " + state + ", " + verified
 }
 
 // agoText is empty for less than a minute.

@@ -30,6 +30,21 @@ func TestBackupTextOfAMemberThatIsAway(t *testing.T) {
 	}
 }
 
+func TestBackupTextSaysWhereTheNewestIs(t *testing.T) {
+	now := time.Now()
+	earlier := now.Add(-20 * time.Second)
+	for want, b := range map[string]provision.BackupStatus{
+		"just now, only on the hosts; off the hosts: just now": {OnHosts: now, OnWorkstation: earlier},
+		"just now, off the hosts, on this workstation":         {OnHosts: earlier, OnWorkstation: now},
+		", off the hosts":                 {OnHosts: now, Complete: earlier, Periodic: true},
+		", off the hosts only if /mnt is": {Complete: now, Periodic: true, Directory: "/mnt"},
+	} {
+		if got := backupText(provision.Status{Backups: &b}); !strings.HasSuffix(got, want) {
+			t.Errorf("%+v: %q, want the end %q", b, got, want)
+		}
+	}
+}
+
 func TestBackupTextHasTheAge(t *testing.T) {
 	for age, want := range map[time.Duration]string{0: "", 16 * time.Minute: " (16 min ago)", 5 * time.Hour: " (5 h ago)", 80 * time.Hour: " (3 days ago)"} {
 		at := time.Now().Add(-age)

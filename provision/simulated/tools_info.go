@@ -274,17 +274,16 @@ func dfTool(c *call) error {
 			return &fs.PathError{Op: "statfs", Path: name, Err: err}
 		}
 		unit := uint64(s.Bsize)
-		size, free := s.Blocks*unit, s.Bavail*unit
+		size, used, free := s.Blocks*unit, (s.Blocks-s.Bfree)*unit, s.Bavail*unit
 		if said := c.host.faults.get().FreeSpace; said > 0 {
-			free = uint64(said)
+			used, free = size-min(size, uint64(said)), uint64(said)
 		}
 		if *inodes {
-			size, free, block = s.Files, s.Ffree, 1
+			size, used, free, block = s.Files, s.Files-s.Ffree, s.Ffree, 1
 		}
-		used := size - min(size, free)
 		row(map[string]string{
 			"source": "/dev/simulated", "size": fmt.Sprint(size / block), "used": fmt.Sprint(used / block),
-			"avail": fmt.Sprint(free / block), "pcent": fmt.Sprintf("%d%%", 100*used/max(size, 1)), "target": c.files.mountOf(p), "fstype": "ext4",
+			"avail": fmt.Sprint(free / block), "pcent": fmt.Sprintf("%d%%", 100*used/max(used+free, 1)), "target": c.files.mountOf(p), "fstype": "ext4",
 		})
 	}
 	return nil

@@ -83,7 +83,8 @@ func (read changeReader) withDeletion(layout keyname.Layout, key, etcdPrefix str
 				"muster status shows whether the leader repairs the backup")
 		}
 		return nil, hint.Add(fmt.Errorf("the backup has no key %s since %s", keyname.Printable(key), h.Spans[0].From.Local().Format(ZonedFormat)),
-			"pass a whole key, such as /registry/namespaces/NAME or /registry/secrets/NAMESPACE/NAME, not a prefix; muster backup diff --keys FROM TO lists keys")
+			"pass a whole key, such as /registry/namespaces/NAME or /registry/secrets/NAMESPACE/NAME, not a prefix; "+
+				"muster backup diff --keys FROM TO lists keys; the backup gets a new write only after backup.every")
 	}
 	k, all := kubeobject.ParseKey(layout, key), deletions(h.Spans)
 	if partial.IsRecord(k.Resource) {

@@ -48,8 +48,8 @@ func (s Source) OrNewest(ctx context.Context, cluster *inventory.Cluster, o prov
 	}
 	newest, err := all.NewestSnapshot()
 	switch {
-	case err != nil && c.Failure != nil: // reading the location explains what is wrong with it
-		return Choice{Source: s, Notes: c.Notes}, nil
+	case err != nil && c.Failure != nil:
+		return Choice{Source: s, Notes: c.Notes}, nil //nolint:nilerr // reading the location explains what is wrong with it
 	case err != nil && len(all.Unread) > 0:
 		return c, hint.Add(errors.New("no backup was found in the places that can be read"), "run muster status, or pass a file")
 	case err != nil:

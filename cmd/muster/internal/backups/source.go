@@ -69,6 +69,12 @@ func (s Source) onHost() bool {
 
 // local returns the path of a snapshot on the workstation. It copies one that is on a host.
 func (s Source) local(ctx context.Context, cluster *inventory.Cluster, o provision.Options) (string, error) {
+	if _, err := os.Stat(s.File); err != nil && cluster != nil && filepath.Base(s.File) == s.File {
+		listed := filepath.Join(provision.BackupDir(cluster), s.File) // backup list shows only the names of these
+		if _, err := os.Stat(listed); err == nil {
+			return listed, nil
+		}
+	}
 	if !s.onHost() {
 		return s.File, nil
 	}

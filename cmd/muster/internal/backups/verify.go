@@ -80,7 +80,9 @@ func Verify(ctx context.Context, cluster *inventory.Cluster, o provision.Options
 		}
 		return nil, hint.Add(fmt.Errorf("%s can be restored, but its keys cannot be compared with cluster %s: %s", file, cluster.Name, cause), "run muster status to see why no member answers")
 	}
-	result.Compared = current.CompactRevision == backup.compactRevision
+	// Without any key, the hash of an etcd includes the compacted versions that it has not removed yet.
+	isUndefined := backup.Keys == 0 && backup.compactRevision > 0 && current.Hash != backup.hash
+	result.Compared = current.CompactRevision == backup.compactRevision && !isUndefined
 	if result.Compared && current.Hash != backup.hash {
 		return nil, fmt.Errorf("%s differs from cluster %s at revision %d: the hash of its keys is %x, that of the cluster is %x", file, cluster.Name, backup.Revision, backup.hash, current.Hash)
 	}

@@ -37,7 +37,7 @@ func RemoveBackup(ctx context.Context, h *engine.Host, units []plan.Change) erro
 	}
 	args, sentences := []string{h.Want.Paths.BackupTimer, h.Want.Paths.SendService}, []string{}
 	for _, c := range units {
-		args, sentences = append(args, c.Name), append(sentences, "removed "+c.Name+"; existing snapshots stay")
+		args, sentences = append(args, c.Name), append(sentences, "removed "+c.Name)
 	}
 	return h.ChangeTogether(ctx, sentences, func(ctx context.Context) error {
 		_, err := h.Remote.Run(ctx, remote.Command{

@@ -164,7 +164,7 @@ func (s *site) readMail() {
 			s.t.Log(mail)
 		}
 		for _, command := range commands {
-			s.sh("cd /; " + command[1])
+			s.sh("cd /; " + strings.Replace(command[1], "muster apply", "muster apply --yes", 1)) // it would ask on a terminal
 		}
 		s.deliver()
 	}

@@ -20,7 +20,7 @@ func TestFullQuotaEndsByItself(t *testing.T) {
 		t.Run(topology, func(t *testing.T) {
 			t.Parallel()
 			l := newStackedLab(t, 1)
-			l.load("topology: " + topology + "\nserver: {limitGrowth: false, flags: {quota-backend-bytes: 1000000, compact-near-quota: false}}\n")
+			l.load("topology: " + topology + "\nlimitGrowth: false\nserver: {flags: {quota-backend-bytes: 1000000, compact-near-quota: false}}\n")
 			l.mustApply()
 			client := l.client(0)
 			put := func(size int) error {

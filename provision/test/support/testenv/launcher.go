@@ -92,7 +92,7 @@ func main() {
 		return
 	}
 	for i, arg := range os.Args { // the real etcd is newer than some of the versions
-		if arg == "--experimental-initial-corrupt-check=true" {
+		if arg == "--experimental-initial-corrupt-check=true" && version.Version < "3.6" {
 			os.Args[i] = "--feature-gates=InitialCorruptCheck=true"
 		}
 	}

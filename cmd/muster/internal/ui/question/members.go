@@ -21,12 +21,12 @@ func Remove(c *inventory.Cluster, host string, o provision.Outlook, data bool) F
 		Undo: "to add it again, run muster replace " + host,
 	}
 	if data {
-		f.Lost[0], f.Undo = "its copy of the data, but no write", "to add it again, run muster apply"
+		f.Lost[0], f.Undo = "its copy of the data and its scheduled snapshots, but no write", "to add it again, run muster apply"
 	}
 	if o.Members == 0 { // such as a clone, whose data may be its own
 		f.Title, f.Pause, f.Undo = fmt.Sprintf("Clear %s, which is no member of %s", host, c.Name), "", ""
 		if data {
-			f.Lost[0], f.Undo = "the data on this host", "none"
+			f.Lost[0], f.Undo = "the data and the scheduled snapshots on this host", "none"
 		}
 	}
 	if len(o.APIServers) > 0 {
