@@ -41,7 +41,8 @@ const (
 		`or etcd_mvcc_db_total_size_in_use_in_bytes{@}) / etcd_server_quota_backend_bytes{@}`
 	certificateEnds = `(muster_certificate_expiry_timestamp_seconds{@} or muster:client_certificate_expiry:timestamp_seconds{@} ` +
 		`or muster:known_certificate_expiry:timestamp_seconds{@})`
-	continuousAge = `time() - max(muster_backup_complete_timestamp_seconds{@} > 0)`
+	// Only the member that has written the backup knows that time, and only until it restarts.
+	continuousAge = `time() - max(max_over_time(muster_backup_complete_timestamp_seconds{@}[1d]) > 0)`
 	unknown       = "unknown: no member answers"
 	host          = "{{host}}"
 )

@@ -80,7 +80,7 @@ func localSnapshots(cluster *inventory.Cluster) (found []Snapshot, err error) {
 }
 
 // scheduledScript prints the manifests of the snapshots of cluster $2 in the directory $1.
-const scheduledScript = `[ ! -e "$1" ] || ls "$1/." >/dev/null || exit
+const scheduledScript = `[ ! -e "$1" ] || (cd "$1") || exit
 for file in "$1/$2"-*.json; do
 	[ -s "${file%.json}" ] || continue
 	printf '\nmuster manifest %s\n' "${file%.json}"

@@ -59,8 +59,9 @@ func parseSurroundings(output string, backup *inventory.Backup, h *Host) (s diag
 			}
 		case "snapshots":
 			for size := range strings.FieldsSeq(text) {
-				bytes, _ := strconv.ParseInt(size, 10, 64) // stat prints only numbers
-				s.SnapshotBytes += bytes
+				if bytes, err := strconv.ParseInt(size, 10, 64); err == nil {
+					s.SnapshotBytes += bytes
+				}
 			}
 		case "newest":
 			var m snapshot.Manifest
