@@ -111,7 +111,7 @@ func (s *site) withoutCron() {
 // restartMembers makes the kube-apiserver connect again, long after the end of the certificate that it has started with.
 func (s *site) restartMembers() {
 	s.watches = false
-	s.sh("muster exec --rolling -- systemctl restart musterd")
+	s.sh("muster exec --rolling --yes -- systemctl restart musterd") // there is one kube-apiserver
 	s.awaitKubernetes()
 	if log := s.machines[10].Must("journalctl -u kube-apiserver"); refusedCertificate.MatchString(log) {
 		s.t.Errorf("the kube-apiserver has logged: %s", refusedCertificate.FindString(log))
