@@ -19,6 +19,7 @@ require (
 	github.com/golang-jwt/jwt/v5 v5.3.1 // web tokens of users, by the library that etcd signs them with
 	github.com/google/go-cmp v0.7.0 // shows where two answers differ
 	github.com/google/go-containerregistry v0.22.1 // the container image, without a container engine
+	github.com/gorilla/websocket v1.5.4-0.20240701034025-d67f41855da4 // websockets on the JSON API
 	github.com/grpc-ecosystem/grpc-gateway/v2 v2.29.0 // the JSON API: what etcd's generated gateway runs on
 	github.com/hashicorp/go-hclog v1.6.3 // the logger that raft wants, passed on to slog
 	github.com/hashicorp/raft v1.8.0 // consensus that others have run for ten years
@@ -38,7 +39,6 @@ require (
 	github.com/soheilhy/cmux v0.1.5 // gRPC and plain HTTPS on one port, as etcd does it
 	github.com/spf13/cobra v1.10.2 // the command line of kubectl and etcdctl
 	github.com/spf13/pflag v1.0.10 // its flags, also for the simulated hosts' tools
-	github.com/tmc/grpc-websocket-proxy v0.0.0-20220101234140-673ab2c3ae75 // websockets on the JSON API, as etcd has them
 	github.com/urfave/cli v1.22.17 // the command line of etcdctl of version 2, whose parsing and help scripts know
 	github.com/xhit/go-str2duration/v2 v2.1.0 // the durations of Go, with days and weeks
 	github.com/youmark/pkcs8 v0.0.0-20240726163527-a2c0da244d78 // private keys in encrypted PKCS#8
@@ -108,7 +108,6 @@ require (
 	github.com/golang/snappy v0.0.5-0.20231225225746-43d5d4cd4e0e // indirect
 	github.com/google/certificate-transparency-go v1.1.7 // indirect
 	github.com/google/uuid v1.6.0 // indirect
-	github.com/gorilla/websocket v1.5.4-0.20240701034025-d67f41855da4 // indirect
 	github.com/grpc-ecosystem/go-grpc-middleware/providers/prometheus v1.1.0 // indirect
 	github.com/grpc-ecosystem/go-grpc-middleware/v2 v2.3.3 // indirect
 	github.com/hashicorp/go-immutable-radix v1.3.1 // indirect
@@ -148,6 +147,7 @@ require (
 	github.com/ryszard/goskiplist v0.0.0-20150312221310-2dfbae5fcf46 // indirect
 	github.com/sirupsen/logrus v1.10.2 // indirect
 	github.com/tinylib/msgp v1.6.4 // indirect
+	github.com/tmc/grpc-websocket-proxy v0.0.0-20220101234140-673ab2c3ae75 // indirect
 	github.com/weppos/publicsuffix-go v0.30.0 // indirect
 	github.com/x448/float16 v0.8.4 // indirect
 	github.com/xiang90/probing v0.0.0-20221125231312-a49e3df8f510 // indirect

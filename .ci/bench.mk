@@ -6,7 +6,7 @@ test-fleet:
 	$(GO) test -count=1 -timeout 3h -v -run 'TestFleet$$' ./cmd/muster -hosts $(HOSTS) -inventories $(INVENTORIES) $(TESTFLAGS)
 
 test-memory:
-	$(GO) test -count=1 -v -timeout 30m -run TestMeasure ./kvserver/test/overload -overload.measure $(TESTFLAGS)
+	$(GO) test -count=1 -v -timeout 30m -run 'TestMeasure|TestLimits' ./kvserver/test/overload -overload.measure $(TESTFLAGS)
 
 BENCHFLAGS ?=
 ROWS ?=

@@ -190,8 +190,9 @@ func (s *Server) listen(ctx context.Context, clientTLS *tls.Config) error {
 	if s.config.ClientFront == frontOwn {
 		s.front = rpcserver.New(rpcserver.Config{
 			Methods: frequent.Methods, Streams: frequent.Streams, Prepare: frequent.Prepare, Others: s.grpc,
-			MaxMessage: s.config.MaxRequestBytes + etcdapi.MessageOverhead, MaxHeader: http.DefaultMaxHeaderBytes, MaxStreams: s.config.MaxConcurrentStreams,
-			MinPing: s.config.GRPCKeepAliveMinTime, PingInterval: s.config.GRPCKeepAliveInterval, PingTimeout: s.config.GRPCKeepAliveTimeout,
+			MaxMessage: api.Limits.MaxRequestBytes + etcdapi.MessageOverhead, MaxHeader: http.DefaultMaxHeaderBytes,
+			MaxStreams: s.config.MaxConcurrentStreams,
+			MinPing:    s.config.GRPCKeepAliveMinTime, PingInterval: s.config.GRPCKeepAliveInterval, PingTimeout: s.config.GRPCKeepAliveTimeout,
 			Sent: s.metrics.rpc.Sent, Received: s.metrics.rpc.Received, Platform: s.config.Platform,
 		})
 		s.rpc = frontedServer{s.front, s.grpc}
@@ -204,7 +205,7 @@ func (s *Server) listen(ctx context.Context, clientTLS *tls.Config) error {
 		Profiles: s.config.EnablePprof, Admission: s.admission(), BackupProbe: etcdapi.RootOnly(api, s.backupProbe),
 	}
 	if s.config.EnableGRPCGateway {
-		if s.gateway, err = gateway.New(s.config.Logger); err != nil {
+		if s.gateway, err = gateway.New(api.Limits.MaxRequestBytes + etcdapi.MessageOverhead); err != nil {
 			return err
 		}
 		s.gateway.Responses = responses
@@ -214,7 +215,8 @@ func (s *Server) listen(ctx context.Context, clientTLS *tls.Config) error {
 	if s.config.EnableV2 {
 		s.v2 = v2api.New(v2api.Config{
 			Replica: s.replica, Store: store, Name: s.config.Name, Timeout: s.config.requestTimeout(),
-			ClientCertAuth: s.config.ClientTLS.RequireClientCert, BcryptCost: s.config.BcryptCost,
+			MaxRequestBytes: api.Limits.MaxRequestBytes,
+			ClientCertAuth:  s.config.ClientTLS.RequireClientCert, BcryptCost: s.config.BcryptCost,
 			Metrics: s.metrics.replica, Counts: metrics.NewV2(s.metrics.registry), Logger: s.config.Logger,
 		})
 		web.V2 = s.v2

@@ -109,18 +109,26 @@ func fromFile(path string, given []string) (*options, error) {
 	if len(document.Content) == 0 {
 		return o, nil
 	}
-	file := settingsFile{path, o.flags(), o.note}
-	return o, file.read(document.Content[0], file.top)
+	file := settingsFile{path, o.flags(), o.note, map[visit]bool{}}
+	return o, file.read("", document.Content[0], file.top)
 }
 
 type settingsFile struct {
 	path string
 	set  *flag.FlagSet
 	note func(format string, args ...any)
+	seen map[visit]bool
+}
+
+// visit is the reading of a mapping for a section. Aliases could repeat it without end.
+type visit struct {
+	section string
+	mapping *yaml.Node
 }
 
 // read calls take for every setting of a mapping. Without any it can be empty.
-func (f settingsFile) read(mapping *yaml.Node, take func(key, value *yaml.Node) error) error {
+func (f settingsFile) read(section string, mapping *yaml.Node, take func(key, value *yaml.Node) error) error {
+	line := mapping.Line
 	if mapping.Kind == yaml.AliasNode {
 		mapping = mapping.Alias
 	}
@@ -130,6 +138,10 @@ func (f settingsFile) read(mapping *yaml.Node, take func(key, value *yaml.Node) 
 	if mapping.Kind != yaml.MappingNode {
 		return fmt.Errorf("%s:%d: expected a mapping of settings", f.path, mapping.Line)
 	}
+	if f.seen[visit{section, mapping}] {
+		return fmt.Errorf("%s:%d: an alias repeats settings of %s; remove it", f.path, line, section)
+	}
+	f.seen[visit{section, mapping}] = true
 	var errs []error
 	for i := 0; i+1 < len(mapping.Content); i += 2 {
 		errs = append(errs, take(mapping.Content[i], mapping.Content[i+1]))
@@ -148,10 +160,11 @@ func (f settingsFile) top(key, value *yaml.Node) error {
 	} else {
 		known = append(known, names(f.set, section.prefix)...)
 	}
+	title := key.Value
 	var within func(key, value *yaml.Node) error
 	within = func(key, value *yaml.Node) error {
 		if slices.Contains(section.parts, key.Value) {
-			return f.read(value, within) // a part of the section, such as client
+			return f.read(title, value, within) // a part of the section, such as client
 		}
 		if key.Value == "peer-client-cert-auth" { // many guides have it
 			f.note("%s:%d: %s is ignored, as in etcd; in this section the setting is client-cert-auth", f.path, key.Line, key.Value)
@@ -163,7 +176,7 @@ func (f settingsFile) top(key, value *yaml.Node) error {
 		}
 		return f.assign(name, key, value, known)
 	}
-	return f.read(value, within)
+	return f.read(title, value, within)
 }
 
 // assign sets the flag called name. known are the valid keys, for a hint.

@@ -16,6 +16,8 @@ import (
 const (
 	maxNodes = 200_000
 	maxDepth = 20
+	// maxProblems ends the list of unknown keys.
+	maxProblems = 100
 )
 
 // decode fills the cluster from the root node and records every problem and
@@ -102,6 +104,9 @@ func (d *document) object(n *yaml.Node, field string, v reflect.Value, depth int
 		path := join(field, printable(key.Value))
 		index, ok := known[key.Value]
 		switch line, repeated := first[key.Value]; {
+		case !ok && len(d.problems) > maxProblems: // the search for a similar name is slow
+		case !ok && len(d.problems) == maxProblems:
+			d.problemAt(key, path, "is not a known key, and further ones are not listed", "check that this is an inventory")
 		case !ok:
 			text, hint := unknownKey(field, key.Value, known)
 			d.problemAt(key, path, text, hint)

@@ -8,6 +8,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"flag"
+	"fmt"
 	"io"
 	"maps"
 	"os"
@@ -325,4 +326,16 @@ func FuzzLoad(f *testing.F) {
 			t.Error("a cluster without hosts was accepted")
 		}
 	})
+}
+
+func TestListOfUnknownKeysEnds(t *testing.T) {
+	var text strings.Builder
+	text.WriteString("cluster: prod\ncontrollers: [192.0.2.10]\n")
+	for i := range 50_000 {
+		fmt.Fprintf(&text, "key%d: 1\n", i)
+	}
+	_, _, err := Load("muster.yaml", strings.NewReader(text.String()), OptionalServer())
+	if got := fmt.Sprint(err); strings.Count(got, "is not a known key") != maxProblems+1 || !strings.Contains(got, "further ones") {
+		t.Errorf("the error has %d bytes: %.300s", len(got), got)
+	}
 }

@@ -7,10 +7,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"muster/kvserver/hint"
+	"muster/kvserver/disk"
 	"muster/kvserver/internal/replica/internal/raftlog"
 	"muster/kvserver/internal/store/machine"
-	"muster/kvserver/report"
 )
 
 // ErrDeleted is returned for entries that are not in the raft log any more.
@@ -25,6 +24,8 @@ func (r *Replica) Committed(after uint64, bytes int) ([]*raft.Log, error) {
 		entry := &raft.Log{}
 		if err := r.log.GetLog(index, entry); errors.Is(err, raft.ErrLogNotFound) {
 			return nil, fmt.Errorf("entry %d: %w", index, ErrDeleted)
+		} else if raftlog.IsDamage(err) { // the backup continues with a snapshot
+			return nil, fmt.Errorf("%w: %w", err, ErrDeleted)
 		} else if err != nil {
 			return nil, fmt.Errorf("read the raft log: %w", err)
 		}
@@ -67,7 +68,7 @@ func replay(ctx context.Context, log *raftlog.Log, m *machine.Machine, snapshot,
 				err = nil
 			}
 			if err != nil {
-				return hint.Add(report.Damaged.Wrap(fmt.Errorf("cannot read the raft log: %w", err)), "remove this member from the cluster, move its data directory away and add it again")
+				return withRepair(disk.Damaged("the raft log", err), m, "DIR")
 			}
 			next++
 		}

@@ -14,19 +14,21 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"muster/kvserver/hint"
+	"muster/kvserver/disk"
 	"muster/kvserver/internal/base/periodic"
 	"muster/kvserver/internal/replica/internal/raftconfig"
 	"muster/kvserver/internal/replica/internal/raftlog"
 	"muster/kvserver/internal/replica/internal/snapshotstore"
 	"muster/kvserver/internal/store/machine"
-	"muster/kvserver/report"
 	"muster/kvserver/sockets"
 )
 
 // engine holds the raft instance, which can be replaced by another one on the same
 // log, and the known leader.
 type engine struct {
+	// damagedEntry is the last entry of the log that raft could not read, and that the database has.
+	damagedEntry atomic.Uint64
+
 	*local
 	raft      atomic.Pointer[raft.Raft]
 	replace   chan struct{} // asks for a new raft instance
@@ -122,14 +124,10 @@ func (e *engine) startRaft() error {
 		committed: func(entries []*raft.Log) { e.announcements.committed(entries, e.leadership.led()) },
 		replace:   e.askForReplacement, fail: e.fail, membersChanged: e.membersChanged, metrics: e.config.Metrics, slow: e.config.SlowApply, logger: e.logger,
 	}
-	log := raftlog.Checked{Log: e.log, OnDamage: func(err error) {
-		if e.currentRaft() != nil { // the start has an error of its own
-			e.fail(err)
-		}
-	}}
+	log := raftlog.Checked{Log: e.log, OnDamage: e.onDamagedEntry}
 	instance, err := newRaft(e.raftConfig(), machineAdapter, log, e.snapshots, e.transport)
 	if err != nil {
-		return fmt.Errorf("start raft from %s: %w", e.config.Dir, err)
+		return withRepair(fmt.Errorf("start raft from %s: %w", e.config.Dir, err), e.machine, e.config.Dir)
 	}
 	e.raft.Store(instance)
 	observations := make(chan raft.Observation, 64)
@@ -162,7 +160,7 @@ const recentEntries = 8
 func newRaft(config *raft.Config, machineAdapter raft.FSM, log raftlog.Checked, snapshots *snapshotstore.Store, transport raft.Transport) (instance *raft.Raft, err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
-			err = hint.Add(report.Damaged.Wrap(fmt.Errorf("cannot read the raft log: %v", cause)), "remove this member from the cluster, move its data directory away and add it again")
+			err = disk.Damaged("the raft log", fmt.Errorf("%v", cause))
 		}
 	}()
 	// What was written last is what the followers are sent and what is applied.

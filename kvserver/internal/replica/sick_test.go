@@ -3,7 +3,6 @@ package replica
 import (
 	"errors"
 	"fmt"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -11,11 +10,9 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"muster/kvserver/disk"
 	"muster/kvserver/internal/metrics"
 	"muster/kvserver/internal/replica/internal/raftconfig"
 	"muster/kvserver/internal/replica/internal/timing"
-	"muster/kvserver/test/support/testlog"
 	"muster/kvserver/test/support/wait"
 )
 
@@ -74,21 +71,6 @@ func TestFollowerCatchesUpWithFewSyncs(t *testing.T) {
 	if _, syncs := c.members[slow].log.Writes.Median(timing.Kept, released); syncs > 7 {
 		t.Errorf("%d syncs", syncs)
 	}
-}
-
-func TestLeaderWithADamagedEntryStops(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 3, func(config *Config) { config.ElectionTimeout = 3 * time.Second })
-	leader, behind := c.leader(), c.follower()
-	c.stop(behind)
-	for i := range 4 * recentEntries {
-		c.put(leader, "k", fmt.Sprint("needle ", i))
-	}
-	testlog.FlipByte(t, filepath.Join(c.members[leader].config.Dir, "log"), []byte("needle 20"), 1)
-	c.start(behind)
-	awaitFailure(t, c.members[leader], disk.ErrDamaged)
-	c.stop(leader)
-	c.awaitReady(behind)
 }
 
 func TestMemberThatMissedAPromotionVotes(t *testing.T) {

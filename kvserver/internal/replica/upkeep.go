@@ -50,7 +50,7 @@ func (u *upkeep) keepSnapshots(ctx context.Context, speeds func() peerSpeeds) {
 		absent.observe(speeds().peers, end)
 		grown := end.bytes - bytesAt
 		// Only a snapshot shortens the log, and the disk may be full before the next one is due.
-		release := u.log.KeepsForOthers() && u.allowance() == 0
+		release := u.log.KeepsForOthers() && u.allowance() == 0 || u.damagedEntry.Load() > recorded
 		if entries < u.config.SnapshotEntries && grown < u.config.SnapshotBytes && !release {
 			continue
 		}

@@ -14,6 +14,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -115,7 +116,11 @@ func TestBudgetCoversTheGateway(t *testing.T) {
 	if used := budgetMetric(t, url, "used_bytes"); used < many*valueSize {
 		t.Errorf("%v bytes are used", used)
 	}
+	var second errgroup.Group
+	second.Go(func() error { return postJSON(url+"/v3/kv/range", `{"key":"AA==","range_end":"AA=="}`) })
+	wait.Eventually(t, "the list of another client waits", func() bool { return budgetMetric(t, url, "waiting_reads") == 1 })
 	must(t, errorOf(io.Copy(io.Discard, response.Body)))
+	must(t, second.Wait())
 	wait.Eventually(t, "the budget is free", func() bool { return budgetMetric(t, url, "used_bytes") == 0 })
 }
 

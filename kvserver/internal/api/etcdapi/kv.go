@@ -2,6 +2,7 @@ package etcdapi
 
 import (
 	"context"
+	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
@@ -107,11 +108,19 @@ func (s *kvService) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse,
 		return nil, wireError(err)
 	}
 	if !machine.TxnIsReadOnly(r) {
-		s.load.SlowBulk(ctx, writesOf(r))
+		work := workOf(r)
+		if err := work.check(s.limits.MaxTxnOps); err != nil {
+			return nil, err
+		}
+		s.load.SlowBulk(ctx, work.writes)
 		return write[*pb.TxnResponse](ctx, s.api, &pb.InternalRaftRequest{Txn: r})
 	}
 	if err := s.awaitRelayableRead(ctx, machine.TxnIsSerializable(r)); err != nil {
 		return nil, wireError(err)
+	}
+	isCorrupt := func(a *pb.AlarmMember) bool { return a.GetAlarm() == pb.AlarmType_CORRUPT }
+	if isNested(r) && slices.ContainsFunc(s.store.Alarms(), isCorrupt) { // etcd takes it for a write
+		return nil, wireError(machine.ErrCorrupt)
 	}
 	var response *pb.TxnResponse
 	err := s.permittedRead(ctx, func(rights auth.Rights) error {
@@ -127,20 +136,9 @@ func (s *kvService) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse,
 	return response, nil
 }
 
-// writesOf returns how many puts and deletions a transaction makes at most.
-func writesOf(r *pb.TxnRequest) (most int) {
-	for _, branch := range [][]*pb.RequestOp{r.GetSuccess(), r.GetFailure()} {
-		writes := 0
-		for _, op := range branch {
-			if nested := op.GetRequestTxn(); nested != nil {
-				writes += writesOf(nested)
-			} else if op.GetRequestRange() == nil {
-				writes++
-			}
-		}
-		most = max(most, writes)
-	}
-	return most
+func isNested(r *pb.TxnRequest) bool {
+	isTxn := func(op *pb.RequestOp) bool { return op.GetRequestTxn() != nil }
+	return slices.ContainsFunc(r.GetSuccess(), isTxn) || slices.ContainsFunc(r.GetFailure(), isTxn)
 }
 
 // Compact implements etcdserverpb.KVServer. With physical set it answers once

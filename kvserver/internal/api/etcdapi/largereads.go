@@ -35,6 +35,9 @@ func budgetResponses(responses *budget.Budget) grpc.UnaryServerInterceptor {
 		if hold == nil {
 			return response, err
 		}
+		if hold.PassOn() {
+			return response, nil
+		}
 		return withHold(ctx, response, hold), nil
 	}
 }
@@ -127,7 +130,7 @@ func (r *meteredRead) Collect(bytes int) error {
 	case r.hold == nil && r.isLarge:
 		r.hold = r.budget.HoldPart(budget.Connection(r))
 	case r.hold == nil:
-		r.hold = r.budget.Hold(budget.Connection(r))
+		r.hold = r.budget.HoldFor(r)
 	case r.uncharged < budgetStep:
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
 	"muster/kvserver/internal/base/budget"
@@ -15,11 +16,11 @@ import (
 // jsonFactor is about how many times its size a message takes when it is decoded and made into JSON.
 const jsonFactor = 3
 
-// budgetedWriter keeps a share of the budget until the JSON of a large message is written. The share
-// of the gRPC server ends when the gateway has the message.
+// budgetedWriter keeps a share of the budget until the JSON of a large message is written.
 type budgetedWriter struct {
 	http.ResponseWriter
 	budget *budget.Budget
+	conn   string       // the address of the client
 	hold   *budget.Hold // of the next Write; nil for a small message
 
 	mu    sync.Mutex
@@ -29,20 +30,33 @@ type budgetedWriter struct {
 func (g *Gateway) budgeted(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if g.Responses != nil {
-			budgeted := &budgetedWriter{ResponseWriter: w, budget: g.Responses}
+			budgeted := &budgetedWriter{ResponseWriter: w, budget: g.Responses, conn: r.RemoteAddr}
 			defer budgeted.end()
-			w = budgeted
+			w, r = budgeted, r.WithContext(context.WithValue(r.Context(), writerKey{}, budgeted))
 		}
 		next.ServeHTTP(w, r)
 	})
 }
 
-// charge is called before each message is made into JSON.
+type writerKey struct{}
+
+// receive takes over the hold of a read.
+func receive(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn,
+	invoke grpc.UnaryInvoker, options ...grpc.CallOption,
+) error {
+	if w, ok := ctx.Value(writerKey{}).(*budgetedWriter); ok {
+		var receiver *budget.Receiver
+		ctx, receiver = w.budget.Receive(ctx, w.conn)
+		defer func() { w.hold = receiver.Take() }()
+	}
+	return invoke(ctx, method, request, reply, conn, options...)
+}
+
+// charge is called before each message is made into JSON. It counts those that have no hold yet.
 func charge(_ context.Context, to http.ResponseWriter, message proto.Message) error {
 	w, ok := to.(*budgetedWriter)
-	if memory := jsonFactor * proto.Size(message); ok && memory > budget.Free {
-		w.release()
-		w.hold = w.budget.Charge(w, w, int64(memory))
+	if memory := jsonFactor * proto.Size(message); ok && w.hold == nil && memory > budget.Free {
+		w.hold = w.budget.Charge(w.conn, w, int64(memory))
 	}
 	return nil
 }
@@ -55,7 +69,11 @@ func (w *budgetedWriter) Write(text []byte) (written int, _ error) {
 	defer w.release()
 	w.hold.Sending(len(text))
 	w.hold.OnStall(w.abort)
-	for part := range slices.Chunk(text, pipeBytes) {
+	step := pipeBytes
+	if _, isSocket := w.ResponseWriter.(*socketWriter); isSocket {
+		step = max(step, len(text))
+	}
+	for part := range slices.Chunk(text, step) {
 		n, err := w.ResponseWriter.Write(part)
 		if written += n; err != nil {
 			return written, err
@@ -72,7 +90,7 @@ func (w *budgetedWriter) abort() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !w.ended {
-		_ = http.NewResponseController(w.ResponseWriter).SetWriteDeadline(time.Now()) // a websocket has none
+		_ = http.NewResponseController(w.ResponseWriter).SetWriteDeadline(time.Now()) // the connection may be closed
 	}
 }
 

@@ -4,14 +4,12 @@ package gateway
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"math"
 	"net"
 	"net/http"
 	"sync"
 
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
-	"github.com/tmc/grpc-websocket-proxy/wsproxy"
 	etcdgw "go.etcd.io/etcd/api/v3/etcdserverpb/gw"
 	electiongw "go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb/gw"
 	lockgw "go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb/gw"
@@ -37,13 +35,15 @@ type Gateway struct {
 	Responses *budget.Budget
 }
 
-// New returns a gateway to whatever gRPC server is served on Listener.
-func New(logger *slog.Logger) (*Gateway, error) {
+// New returns a gateway to whatever gRPC server is served on Listener, and accepts messages of so many bytes.
+func New(maxMessage int) (*Gateway, error) {
+	maxJSON := jsonOverhead * int64(maxMessage)
 	pipe := bufconn.Listen(pipeBytes)
 	conn, err := grpc.NewClient("passthrough:gateway",
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return pipe.DialContext(ctx) }),
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)),
+		grpc.WithUnaryInterceptor(receive),
 	)
 	if err != nil {
 		return nil, fmt.Errorf("connect the gRPC gateway: %w", err)
@@ -51,10 +51,10 @@ func New(logger *slog.Logger) (*Gateway, error) {
 	// The form of the JSON is etcd's: names as in the .proto files, nothing for
 	// a zero, unknown fields are passed over.
 	mux := runtime.NewServeMux(runtime.WithForwardResponseOption(charge), runtime.WithMarshalerOption(runtime.MIMEWildcard, &runtime.HTTPBodyMarshaler{
-		Marshaler: &runtime.JSONPb{
+		Marshaler: limitedJSON{bytes: maxJSON, Marshaler: &runtime.JSONPb{
 			MarshalOptions:   protojson.MarshalOptions{UseProtoNames: true},
 			UnmarshalOptions: protojson.UnmarshalOptions{DiscardUnknown: true},
-		},
+		}},
 	}))
 	for _, register := range []func(context.Context, *runtime.ServeMux, *grpc.ClientConn) error{
 		etcdgw.RegisterKVHandler,
@@ -72,15 +72,7 @@ func New(logger *slog.Logger) (*Gateway, error) {
 		}
 	}
 	g := &Gateway{pipe: pipe, close: sync.OnceValue(conn.Close)}
-	g.handler = wsproxy.WebsocketProxy(g.budgeted(mux),
-		// A websocket begins with GET, every method of etcd's is a POST.
-		wsproxy.WithRequestMutator(func(_, outgoing *http.Request) *http.Request {
-			outgoing.Method = http.MethodPost
-			return outgoing
-		}),
-		wsproxy.WithMaxRespBodyBufferSize(math.MaxInt32),
-		wsproxy.WithLogger(socketLog{logger}),
-	)
+	g.handler = sockets(limitOpen(g.budgeted(mux), max(maxOpen, 2*maxJSON)), maxJSON)
 	return g, nil
 }
 
@@ -92,11 +84,3 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) { g.handler.
 
 // Close ends the requests under way. It may be called again.
 func (g *Gateway) Close() error { return g.close() }
-
-// socketLog is the log of the websockets. Their debug lines contain client data,
-// including passwords, and are dropped.
-type socketLog struct{ logger *slog.Logger }
-
-func (l socketLog) Warnln(words ...any) { l.logger.Warn("gRPC gateway: " + fmt.Sprint(words...)) }
-
-func (l socketLog) Debugln(...any) {}

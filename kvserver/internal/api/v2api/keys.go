@@ -14,6 +14,7 @@ import (
 
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v2error"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v2store"
+	"google.golang.org/protobuf/proto"
 
 	"muster/kvserver/internal/replica"
 	"muster/kvserver/internal/store/v2tree"
@@ -106,6 +107,10 @@ func (c *core) propose(ctx context.Context, request *v2pb.Request) (*v2store.Eve
 	wrapped, err := v2tree.Wrap(request)
 	if err != nil {
 		return nil, err
+	}
+	if size := proto.Size(wrapped); size > c.MaxRequestBytes {
+		const text = "the request has %d bytes, and the limit is %d; send less, or raise --max-request-bytes"
+		return nil, invalid(v2error.EcodeInvalidField, fmt.Sprintf(text, size, c.MaxRequestBytes))
 	}
 	outcome, err := c.Replica.Propose(ctx, wrapped)
 	switch {

@@ -55,6 +55,8 @@ type Config struct {
 	Name string
 	// Timeout limits a request that is not a watch.
 	Timeout time.Duration
+	// MaxRequestBytes bounds an encoded write.
+	MaxRequestBytes int
 	// ClientCertAuth allows clients to identify themselves by the common name of their
 	// certificate.
 	ClientCertAuth bool

@@ -32,6 +32,7 @@ type Budget struct {
 	connections map[any]*connection
 	owners      map[any]int // holds of shared memory
 	sending     map[*Hold]struct{}
+	receivers   map[string]*Receiver
 }
 
 // Stats is the state of a budget.
@@ -45,7 +46,7 @@ type Stats struct {
 func New(size int64) *Budget {
 	return &Budget{
 		smallLimit: min(smallBytes, size/smallPart), stats: Stats{Size: size},
-		connections: map[any]*connection{}, owners: map[any]int{}, sending: map[*Hold]struct{}{},
+		connections: map[any]*connection{}, owners: map[any]int{}, sending: map[*Hold]struct{}{}, receivers: map[string]*Receiver{},
 	}
 }
 
@@ -58,8 +59,9 @@ func (b *Budget) Stats() Stats {
 
 // Hold is the memory of one response. It must be released.
 type Hold struct {
-	budget *Budget
-	conn   *connection
+	budget   *Budget
+	conn     *connection
+	receiver *Receiver // may be nil
 
 	// The lock of the budget protects these.
 	class    class
@@ -132,6 +134,9 @@ func (h *Hold) Grow(bytes int64) bool {
 	b := h.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if h.receiver != nil {
+		bytes *= receiverFactor
+	}
 	if h.class == small && h.bytes+bytes > b.smallLimit {
 		bytes += h.bytes
 		b.empty(h)

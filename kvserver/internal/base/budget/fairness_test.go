@@ -10,6 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/grpc/metadata"
+
 	"muster/kvserver/test/support/randomtest"
 )
 
@@ -23,6 +25,7 @@ const (
 type link struct {
 	budget *Budget
 	speed  int // bytes a second
+	isJSON bool
 
 	mu        sync.Mutex
 	responses []*unsent
@@ -82,9 +85,19 @@ func (l *link) send(ctx context.Context, r *unsent) {
 	}
 }
 
+// hold lets all JSON clients reach the server on one connection, as the gateway does.
+func (l *link) hold(ctx context.Context) (*Hold, *Receiver) {
+	if !l.isJSON {
+		return l.budget.Hold(l), nil
+	}
+	ctx, receiver := l.budget.Receive(ctx, l)
+	sent, _ := metadata.FromOutgoingContext(ctx)
+	return l.budget.HoldFor(metadata.NewIncomingContext(ctx, sent)), receiver
+}
+
 // read builds a response in steps, sends it, and returns how long it has waited for the budget.
 func (l *link) read(ctx context.Context, size int) (waited time.Duration) {
-	h := l.budget.Hold(l)
+	h, receiver := l.hold(ctx)
 	defer h.Release()
 	for built := 0; built < size; {
 		step := min(size-built, max(Free, built))
@@ -101,7 +114,9 @@ func (l *link) read(ctx context.Context, size int) (waited time.Duration) {
 			return waited
 		}
 	}
-	h.Built()
+	if h.Built(); h.PassOn() {
+		h = receiver.Take()
+	}
 	l.count(-size)
 	l.send(ctx, &unsent{hold: h, bytes: size})
 	return waited
@@ -175,6 +190,7 @@ func simulate(t *testing.T, random *rand.Rand, requests int) {
 	others := 1 + random.IntN(4)
 	for range others {
 		l, most := connect(speeds[random.IntN(len(speeds))]), anySize(random, largestResponse)
+		l.isJSON = random.IntN(3) == 0
 		for range requests {
 			size, delay := anySize(random, most), time.Duration(random.IntN(20))*time.Second
 			if isWatcher := random.IntN(4) == 0; isWatcher {

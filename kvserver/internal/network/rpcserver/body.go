@@ -17,6 +17,7 @@ func (s *stream) withBody(handle func()) {
 		s.body.add(s.message, len(s.message))
 		s.message = nil
 	}
+	s.keepWindow()
 	s.written = sync.NewCond(&c.mu)
 	if s.handled = !s.ended; s.handled {
 		go handle()

@@ -70,6 +70,7 @@ func (s *stream) end(reason error) {
 func (s *stream) remove() {
 	s.ended = true
 	delete(s.conn.streams, s.id)
+	s.leave()
 	s.discard()
 }
 

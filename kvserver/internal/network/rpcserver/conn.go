@@ -52,6 +52,7 @@ type conn struct {
 
 	mu     sync.Mutex
 	output output
+	intake intake
 	probed bool // a windowProbe waits for its answer
 
 	streams map[uint32]*stream // that have not ended on both sides
@@ -74,7 +75,7 @@ func newConn(s *Server, raw net.Conn) *conn {
 		from.AuthInfo = credentials.TLSInfo{State: *state, CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}}
 	}
 	c.ctx, c.cancel = context.WithCancel(peer.NewContext(s.base, from))
-	c.output.room.L = &c.mu
+	c.output.room.L, c.intake.inAll = &c.mu, &s.admitted
 	c.reader = bufio.NewReaderSize(raw, readBuffer)
 	c.framer = http2.NewFramer(io.Discard, c.reader)
 	c.framer.SetReuseFrames()

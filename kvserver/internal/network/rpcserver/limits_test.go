@@ -59,16 +59,22 @@ func (c *rawClient) put(key string) error {
 // putLarge sends a request that only a method can handle that does not decode it.
 func (c *rawClient) putLarge(size int) error { return c.send(make([]byte, size)) }
 
-func (c *rawClient) send(message []byte) error {
+// open begins a request of KV/Put.
+func (c *rawClient) open() (uint32, error) {
 	c.block.Reset()
 	for _, field := range [][2]string{{":method", "POST"}, {":scheme", "http"}, {":path", "/etcdserverpb.KV/Put"}, {":authority", "a"}, {"content-type", "application/grpc"}, {"te", "trailers"}} {
 		if err := c.encoder.WriteField(hpack.HeaderField{Name: field[0], Value: field[1]}); err != nil {
-			return err
+			return 0, err
 		}
 	}
 	id := c.next
 	c.next += 2
-	if err := c.WriteHeaders(http2.HeadersFrameParam{StreamID: id, BlockFragment: c.block.Bytes(), EndHeaders: true}); err != nil {
+	return id, c.WriteHeaders(http2.HeadersFrameParam{StreamID: id, BlockFragment: c.block.Bytes(), EndHeaders: true})
+}
+
+func (c *rawClient) send(message []byte) error {
+	id, err := c.open()
+	if err != nil {
 		return err
 	}
 	body := append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))), message...)

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -58,6 +59,8 @@ type Server struct {
 	base    context.Context // of all requests
 	cancel  context.CancelFunc
 	workers *workers
+	// admitted is the size of the large requests of all connections; see intake.
+	admitted atomic.Int64
 
 	mu        sync.Mutex
 	listeners map[net.Listener]struct{}

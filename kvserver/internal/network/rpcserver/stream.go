@@ -38,6 +38,7 @@ type stream struct {
 	handled   bool // by a goroutine
 	abandoned bool // counted in conn.abandoned
 
+	portion portion
 	hold    *budget.Hold // of a large response
 	untaken int64        // counted in conn.untaken
 
@@ -88,6 +89,10 @@ func (s *stream) receive(data []byte, size int) error {
 		return http2.StreamError{StreamID: s.id, Code: http2.ErrCodeFlowControl}
 	}
 	if s.body != nil {
+		// grpc-go collects a whole message, whatever the window is. Only a stream sends more than one.
+		if s.head.stream == nil && s.received <= int64(s.conn.server.config.MaxMessage) && s.count(len(data), 0) != nil {
+			return http2.StreamError{StreamID: s.id, Code: http2.ErrCodeEnhanceYourCalm}
+		}
 		s.body.add(data, size)
 		return nil
 	}
@@ -95,19 +100,22 @@ func (s *stream) receive(data []byte, size int) error {
 		s.message = newBuffer()
 	}
 	s.message = append(s.message, data...)
+	whole := 0
 	if len(s.message) >= prefixSize {
 		length, plain := s.message.size()
 		if err := s.conn.checkSize(length); err != nil {
 			s.refuse(err)
 			return nil
 		}
-		if !plain || len(s.message) > prefixSize+length {
+		if whole = prefixSize + length; !plain || len(s.message) > whole {
 			s.withBody(s.passOn)
 			return nil
 		}
 	}
-	if s.left.Load() < requestWindow/2 {
-		s.credit(int(requestWindow - s.left.Load()))
+	if err := s.count(len(data), whole); err != nil {
+		s.refuse(err)
+	} else if padding := size - len(data); padding > 0 {
+		s.credit(padding)
 	}
 	return nil
 }

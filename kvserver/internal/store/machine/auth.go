@@ -95,12 +95,18 @@ func storeAuth(batch *pebble.Batch, before, next *auth.State) error {
 }
 
 // storeNamed writes the differences between two lists. An element that is in both is the
-// same object.
+// same object. Most changes touch one, so the equal ends are skipped first.
 func storeNamed[T interface {
 	proto.Message
 	comparable
 	GetName() []byte
 }](batch *pebble.Batch, prefix string, before, next []T) error {
+	for len(before) > 0 && len(next) > 0 && before[0] == next[0] {
+		before, next = before[1:], next[1:]
+	}
+	for len(before) > 0 && len(next) > 0 && before[len(before)-1] == next[len(next)-1] {
+		before, next = before[:len(before)-1], next[:len(next)-1]
+	}
 	kept := make(map[T]bool, len(next))
 	for _, item := range next {
 		kept[item] = true

@@ -171,22 +171,26 @@ func deletedInterval(d *pb.DeleteRangeRequest) adt.Interval {
 	return adt.NewStringAffineInterval(string(d.Key), string(d.RangeEnd))
 }
 
-// TxnIsReadOnly tells whether a transaction has ranges only. One with a nested
-// transaction counts as writing.
+// TxnIsReadOnly tells whether a transaction and all that are nested in it have ranges only.
 func TxnIsReadOnly(r *pb.TxnRequest) bool {
-	return eachRange(r, func(*pb.RangeRequest) bool { return true })
+	return eachOp(r, func(op *pb.RequestOp) bool {
+		if nested := op.GetRequestTxn(); nested != nil {
+			return TxnIsReadOnly(nested)
+		}
+		return op.GetRequestRange() != nil
+	})
 }
 
 // TxnIsSerializable tells whether a transaction has serializable ranges only,
-// so that it may be answered without asking the other members.
+// so that it may be answered without asking the other members. As in etcd, one with a nested transaction never is.
 func TxnIsSerializable(r *pb.TxnRequest) bool {
-	return eachRange(r, func(r *pb.RangeRequest) bool { return r.Serializable })
+	return eachOp(r, func(op *pb.RequestOp) bool { return op.GetRequestRange().GetSerializable() })
 }
 
-func eachRange(r *pb.TxnRequest, is func(*pb.RangeRequest) bool) bool {
+func eachOp(r *pb.TxnRequest, is func(*pb.RequestOp) bool) bool {
 	for _, branch := range [][]*pb.RequestOp{r.GetSuccess(), r.GetFailure()} {
 		for _, op := range branch {
-			if r := op.GetRequestRange(); r == nil || !is(r) {
+			if !is(op) {
 				return false
 			}
 		}

@@ -212,7 +212,7 @@ func TestTxnKind(t *testing.T) {
 		{"serializable", &pb.TxnRequest{Success: ops(rangeOp(true)), Failure: ops(rangeOp(true))}, true, true},
 		{"one is not", &pb.TxnRequest{Success: ops(rangeOp(true)), Failure: ops(rangeOp(false))}, true, false},
 		{"put on failure", &pb.TxnRequest{Success: ops(rangeOp(true)), Failure: ops(put)}, false, false},
-		{"nested", &pb.TxnRequest{Success: ops(nested)}, false, false},
+		{"nested", &pb.TxnRequest{Success: ops(nested)}, true, false},
 		{"empty operation", &pb.TxnRequest{Success: ops(&pb.RequestOp{})}, false, false},
 	} {
 		if got := TxnIsReadOnly(c.r); got != c.readOnly {

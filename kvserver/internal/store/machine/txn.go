@@ -304,11 +304,26 @@ func readTxn(ctx context.Context, view mvcc.View, r *pb.TxnRequest, lists budget
 	if err := checkBranch(ctx, view, nil, b); err != nil { // there is no put
 		return nil, err
 	}
-	resp := &pb.TxnResponse{
-		Header:    &pb.ResponseHeader{Revision: view.Head().Current},
-		Succeeded: b.succeeded,
+	resp, err := readBranch(ctx, view, b, &lists)
+	if err != nil {
+		return nil, err
 	}
-	for _, op := range b.ops {
+	resp.Header.Revision = view.Head().Current
+	return resp, nil
+}
+
+// readBranch is carryOut for a branch without writes.
+func readBranch(ctx context.Context, view mvcc.View, b *branch, lists *budget.Lists) (*pb.TxnResponse, error) {
+	resp := &pb.TxnResponse{Header: &pb.ResponseHeader{}, Succeeded: b.succeeded}
+	for i, op := range b.ops {
+		if nested := b.nested[i]; nested != nil {
+			out, err := readBranch(ctx, view, nested, lists)
+			if err != nil {
+				return nil, err
+			}
+			resp.Responses = append(resp.Responses, &pb.ResponseOp{Response: &pb.ResponseOp_ResponseTxn{ResponseTxn: out}})
+			continue
+		}
 		out, err := view.Range(ctx, op.GetRequestRange())
 		if err == nil {
 			err = lists.Add(out)

@@ -30,7 +30,8 @@ type Inventory struct {
 func Read(text string) *Inventory {
 	in := &Inventory{groups: map[string]*group{}, hosts: map[string]variables{}}
 	var groups map[string]yamlGroup
-	if yaml.Unmarshal([]byte(text), &groups) == nil {
+	var root yaml.Node
+	if yaml.Unmarshal([]byte(text), &root) == nil && decodesQuickly(&root) && root.Decode(&groups) == nil {
 		for name, g := range groups {
 			in.addYAML(name, g)
 		}
@@ -41,6 +42,27 @@ func Read(text string) *Inventory {
 		return nil
 	}
 	return in
+}
+
+// maxKeys bounds a mapping, such as the hosts of a group.
+const maxKeys = 5000
+
+// decodesQuickly keeps mappings from the YAML library that it would take minutes for: it compares
+// each key with all others, and makes an error of each equal pair.
+func decodesQuickly(n *yaml.Node) bool {
+	seen := map[string]bool{}
+	for i, inner := range n.Content {
+		if n.Kind == yaml.MappingNode && i%2 == 0 {
+			if seen[inner.Value] || len(seen) == maxKeys {
+				return false
+			}
+			seen[inner.Value] = true
+		}
+		if !decodesQuickly(inner) {
+			return false
+		}
+	}
+	return true
 }
 
 func (in *Inventory) group(name string) *group {

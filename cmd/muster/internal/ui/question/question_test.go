@@ -56,7 +56,7 @@ func TestFacts(t *testing.T) {
 		{Recover(three, provision.RecoveryChoice{Copies: copies, Backup: &archive.Span{History: "a.1"}}), "muster restore --history a.1 keeps them"},
 		{Remove(three, "c", provision.Outlook{Members: 1, Others: 4, Working: 4}, false), "after:  4 members; 1 may fail"},
 		{Remove(three, "c", provision.Outlook{Members: 1, Others: 4, Working: 3}, false), "4 members, 3 known to work: ONE FAILURE"},
-		{Remove(three, "c", provision.Outlook{Others: 3, Working: 3}, true), "no member of prod\n  hosts:  c\n  lost:   the data on this host"},
+		{Remove(three, "c", provision.Outlook{Others: 3, Working: 3}, true), "no member of prod\n  hosts:  c\n  lost:   the data and the scheduled snapshots on this host"},
 		{Reset(three, provision.Outlook{}, true), "undo:   from a snapshot with all writes"},
 		{Reset(three, provision.Outlook{Silent: true}, true), "pause:  it may serve"},
 		{Reset(one, provision.Outlook{Copy: true, Serves: true}, true), "Erase this copy of prod\n"},

@@ -289,7 +289,7 @@ func (l *Log) getAsStored(index uint64, log *raft.Log) error {
 	began := time.Now()
 	l.reads.Begin(began)
 	defer l.reads.Drop(began)
-	if err := l.entries.GetLog(index, log); err != nil {
+	if err := l.decode(index, log); err != nil {
 		return err
 	}
 	if !hasItsChecksum(log) || log.Index != index {
@@ -299,10 +299,21 @@ func (l *Log) getAsStored(index uint64, log *raft.Log) error {
 	return nil
 }
 
+// decode reads an entry. raft-wal's decoder panics at a number that is too long, such as a run of 0xFF.
+func (l *Log) decode(index uint64, log *raft.Log) (err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("entry %d: %w: %v", index, errChecksum, cause)
+		}
+	}()
+	return l.entries.GetLog(index, log)
+}
+
 // Checked is the log for raft, which would repeat a failed read for ever while a follower waits for the entry.
 type Checked struct {
 	*Log
-	OnDamage func(error)
+	// OnDamage returns the error for raft.
+	OnDamage func(index uint64, damage error) error
 }
 
 // GetLog implements raft.LogStore. The entry may be compressed, like those in raft's cache: raft reads
@@ -313,6 +324,5 @@ func (c Checked) GetLog(index uint64, log *raft.Log) (err error) {
 			return err
 		}
 	}
-	c.OnDamage(disk.Damaged(c.dir, err))
-	return err
+	return c.OnDamage(index, disk.Damaged(c.dir, err))
 }

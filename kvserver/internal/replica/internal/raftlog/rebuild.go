@@ -22,7 +22,7 @@ import (
 
 // IsDamage reports whether a log could not be opened or read because its files are not what was written.
 func IsDamage(err error) bool {
-	kinds := []error{disk.ErrDamaged, types.ErrCorrupt, bolterrors.ErrInvalid, bolterrors.ErrChecksum}
+	kinds := []error{disk.ErrDamaged, errChecksum, types.ErrCorrupt, bolterrors.ErrInvalid, bolterrors.ErrChecksum}
 	return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
 }
 

@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -60,6 +61,14 @@ func (l smallLog) change(index uint64, edit func(content []byte, at int) []byte)
 func TestRebuildKeepsTheUsableEntries(t *testing.T) {
 	flip := func(content []byte, at int) []byte { content[at+100] ^= 1; return content }
 	zeros := func(content []byte, at int) []byte { clear(content[at : at+3000]); return content }
+	erased := func(content []byte, at int) []byte {
+		copy(content[at-5:], bytes.Repeat([]byte{0xFF}, 2000)) // from the index of the entry on
+		return content
+	}
+	commit := func(content []byte, at int) []byte {
+		content[at/8*8-8+(int(binary.LittleEndian.Uint32(content[at/8*8-4:]))+15)/8*8] ^= 4
+		return content
+	}
 	header := func(content []byte, _ int) []byte { clear(content[:32]); return content }
 	truncate := func(content []byte, at int) []byte { return content[:at+100] }
 	for name, c := range map[string]struct {
@@ -71,6 +80,8 @@ func TestRebuildKeepsTheUsableEntries(t *testing.T) {
 		"covered, in the last file":     {26, flip, 28, 27, 30, false},
 		"the last covered entry":        {26, flip, 26, 27, 30, false},
 		"zeros in two covered entries":  {26, zeros, 27, 28, 30, false},
+		"erased, in a sealed file":      {10, erased, 12, 11, 30, false},
+		"the last covered commit":       {26, commit, 26, 27, 30, false},
 		"zeros that reach further":      {26, zeros, 26, 0, 0, true},
 		"the first uncovered entry":     {27, flip, 26, 25, 26, true},
 		"the last entry, also covered":  {30, flip, 30, 0, 0, true},

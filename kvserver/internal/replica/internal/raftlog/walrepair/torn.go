@@ -78,11 +78,11 @@ func (r remains) lacksASector() bool {
 }
 
 // laterWrite searches for a complete write, and returns its offset in the file and the index of its first entry.
-// The frames before it may be lost, so it can begin wherever a commit frame, or zeros in place of one, end.
+// The frames before it may be lost or damaged, so it can begin anywhere.
 func (r remains) laterWrite() (offset int64, index uint64, found bool) {
 	for at := frameHeaderBytes; at < len(r.data); at += frameHeaderBytes {
-		before, write := r.data[at-frameHeaderBytes:at], r.data[at:]
-		if write[0] != segment.FrameEntry || !isCommit(before) && !isZero(before) {
+		write := r.data[at:]
+		if !hasType(write, segment.FrameEntry) {
 			continue
 		}
 		// A value may contain a piece of a raft log. Its entries would not continue this one.
