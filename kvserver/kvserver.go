@@ -180,7 +180,8 @@ func (s *Server) listen(ctx context.Context, clientTLS *tls.Config) error {
 		Replica: s.replica, Store: store, Chunks: store, Leases: s.keeper, Watches: s.watches, Load: s.load,
 		Responses: responses, Compactor: s.recoverFromNoSpace(ctx), Renewals: s.replica, Growth: s.limitGrowth(ctx),
 		NearQuota: s.compactNearQuota(ctx),
-		Limits:    s.config.limits(), Access: access, Credentials: clientport.Credentials(), Redirector: s.relay.Load(), Members: slowMembers{s, responses},
+		Limits:    s.config.limits(), Access: access, Credentials: clientport.Credentials(),
+		Redirector: s.relay.Load(), Members: slowMembers{s, responses},
 		Metrics: s.metrics.rpc, Logger: s.config.Logger, SlowRequest: s.config.WarningUnaryRequestDuration, SlowPeriods: s.recordSlowPeriods(ctx),
 	}
 	s.grpc, frequent = etcdapi.NewServer(ctx, api)

@@ -35,7 +35,9 @@ func (d directory) rules(now time.Time) (copies []Copy, _ error) {
 		}
 		if r := parseRecord(text); r.cert != nil {
 			due := !r.RenewAt.IsZero() && now.After(r.RenewAt)
-			copies = append(copies, Copy{Path: monitoring().certPath(), Destination: r.Destination, End: r.cert.NotAfter, Due: due, Trace: d.path(file)})
+			copies = append(copies, Copy{
+				Path: monitoring().certPath(), Destination: r.Destination, End: r.cert.NotAfter, Due: due, Trace: d.path(file),
+			})
 		}
 	}
 	return copies, nil

@@ -136,9 +136,11 @@ func Adopt(ctx context.Context, cluster *inventory.Cluster, o Options, how Adopt
 	switch {
 	case err != nil:
 	case how.Undo:
-		err = a.Do(ctx, engine.Once("preflight", a.CheckReturn), engine.Once("confirm", a.ConfirmReturn(how.Confirm)), engine.Once("undo", a.Undo))
+		err = a.Do(ctx, engine.Once("preflight", a.CheckReturn), engine.Once("confirm", a.ConfirmReturn(how.Confirm)),
+			engine.Once("undo", a.Undo))
 	default:
-		err = a.Do(ctx, engine.Once("preflight", a.Preflight), engine.Once("preflight", a.CheckConsent), engine.Once("confirm", a.Confirm(how.Confirm)))
+		err = a.Do(ctx, engine.Once("preflight", a.Preflight), engine.Once("preflight", a.CheckConsent),
+			engine.Once("confirm", a.Confirm(how.Confirm)))
 		if err == nil && a.IsOver() {
 			err = a.Do(ctx, engine.Once("ready", a.Members.AwaitReady), engine.Once("verify", a.Verify))
 		} else if err == nil {

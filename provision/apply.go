@@ -65,7 +65,9 @@ func changeSteps(s *converge.State) []engine.Step {
 		}),
 	}
 	if kubekeys.Wanted(s.Cluster) {
-		steps = append(steps, engine.Once(kube.KeysStep, func(ctx context.Context) error { return s.ControlPlane().SaveKeys(ctx, s.Plan.Changes) }))
+		steps = append(steps, engine.Once(kube.KeysStep, func(ctx context.Context) error {
+			return s.ControlPlane().SaveKeys(ctx, s.Plan.Changes)
+		}))
 	}
 	steps = append(steps, installSteps(s)...)
 	steps = append(steps,

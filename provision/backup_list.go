@@ -126,5 +126,7 @@ func (b *Backups) NewestSnapshot() (snapshot.Manifest, error) {
 	newest := slices.MaxFunc(present, func(x, y snapshot.Manifest) int {
 		return cmp.Or(x.Time.Compare(y.Time), cmp.Compare(x.Revision, y.Revision))
 	})
-	return present[slices.IndexFunc(present, func(m snapshot.Manifest) bool { return m.Revision == newest.Revision && m.Hash == newest.Hash })], nil
+	return present[slices.IndexFunc(present, func(m snapshot.Manifest) bool {
+		return m.Revision == newest.Revision && m.Hash == newest.Hash
+	})], nil
 }

@@ -88,7 +88,8 @@ func warnOfClearSnapshots(s *converge.State) {
 		automatic, _ := fs.Glob(os.DirFS(dir), "*/*.db")
 		all := slices.DeleteFunc(append(saved, automatic...), func(name string) bool { return snapshot.IsEncrypted(filepath.Join(dir, name)) })
 		if len(all) > 0 {
-			s.Report(engine.Warning, "backups", "", fmt.Sprintf("%s has snapshots that are not encrypted (%d, such as %s); delete those that you no longer need", dir, len(all), all[0]))
+			s.Report(engine.Warning, "backups", "",
+				fmt.Sprintf("%s has snapshots that are not encrypted (%d, such as %s); delete those that you no longer need", dir, len(all), all[0]))
 		}
 	}
 }
@@ -111,7 +112,8 @@ func ScheduledSnapshots(ctx context.Context, cluster *inventory.Cluster, o Optio
 func FetchSnapshot(ctx context.Context, cluster *inventory.Cluster, o Options, host, file string) (string, error) {
 	at := slices.IndexFunc(cluster.Hosts, func(h inventory.Host) bool { return h.Name == host })
 	if at < 0 {
-		return "", hint.Add(fmt.Errorf("%s:%s is no file on this workstation, and the inventory has no host %s", host, file, host), "pass a snapshot that muster backup list shows")
+		return "", hint.Add(fmt.Errorf("%s:%s is no file on this workstation, and the inventory has no host %s", host, file, host),
+			"pass a snapshot that muster backup list shows")
 	}
 	o = o.withDefaults()
 	s, err := beginWithoutKeys("backup", cluster, o)

@@ -56,7 +56,9 @@ func Doctor(ctx context.Context, cluster *inventory.Cluster, o Options) (*Checku
 		}
 	}
 	wg.Wait()
-	found := r.ReadCluster(ctx, converge.ReadOptions{Unreachable: unreachable, HasFacts: true, Compare: true, APIServers: true, Fitness: true, EtcdPrefix: o.EtcdPrefix})
+	found := r.ReadCluster(ctx, converge.ReadOptions{
+		Unreachable: unreachable, HasFacts: true, Compare: true, APIServers: true, Fitness: true, EtcdPrefix: o.EtcdPrefix,
+	})
 	status := doctor.Status{Result: *found}
 	for _, m := range statusOf(r, found).Members {
 		status.Versions = append(status.Versions, doctor.Version{Etcd: m.Version, Release: m.ServerRelease})

@@ -165,7 +165,8 @@ func surveyMove(ctx context.Context, s *converge.State, seen *collector.Result) 
 			return engine.Local(err)
 		}
 	}
-	s.Report(engine.Note, "survey", "", fmt.Sprintf("cluster %s runs at %s, and moves to the hosts of the inventory", s.Cluster.Name, strings.Join(s.Members.Former, ", ")))
+	s.Report(engine.Note, "survey", "",
+		fmt.Sprintf("cluster %s runs at %s, and moves to the hosts of the inventory", s.Cluster.Name, strings.Join(s.Members.Former, ", ")))
 	return nil
 }
 
@@ -177,7 +178,8 @@ func checkMoving(s *converge.State, seen *collector.Result, l planning.Listed) e
 		return hint.Add(errors.New("the new host "+l.Name+" has the name of a running member on another machine"),
 			"give each new host a name of its own, as in {name: NAME, address: ADDRESS}")
 	case len(l.ClientURLs) > 0 && !seen.Ledger.Has(l.ClientURLs[0]):
-		return hint.Add(errors.New("the cluster has the member "+l.Name+", which this workstation does not know, so the inventory may be outdated"),
+		return hint.Add(errors.New("the cluster has the member "+l.Name+
+			", which this workstation does not know, so the inventory may be outdated"),
 			"get the current inventory (git pull), run muster apply with it, and then enter the new hosts")
 	}
 	return nil
@@ -202,7 +204,9 @@ func refuseExisted(o Options, s *converge.State, seen *collector.Result) error {
 	f, existed := seen.Findings.Having(diagnosis.Existed).First()
 	if !existed {
 		if len(seen.Spans()) > 0 {
-			s.Report(engine.Warning, "history", "", fmt.Sprintf("the new cluster is empty; the continuous backup in %s has data from before the reset, which muster restore brings back", s.Cluster.Backup.To))
+			s.Report(engine.Warning, "history", "",
+				fmt.Sprintf("the new cluster is empty; the continuous backup in %s has data from before the reset, which muster restore brings back",
+					s.Cluster.Backup.To))
 		}
 		if err := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Create}, seen.Observation); err != nil {
 			return engine.Local(err)
@@ -210,14 +214,17 @@ func refuseExisted(o Options, s *converge.State, seen *collector.Result) error {
 		return nil
 	}
 	known := seen.Ledger
-	sign := fmt.Sprintf("this workstation saw cluster %s (%s) at revision %d on %s", s.Cluster.Name, known.ClusterID, known.Reached, known.Seen.Local().Format(time.DateTime))
+	sign := fmt.Sprintf("this workstation saw cluster %s (%s) at revision %d on %s", s.Cluster.Name, known.ClusterID,
+		known.Reached, known.Seen.Local().Format(time.DateTime))
 	if spans := seen.Spans(); len(spans) > 0 {
-		sign = fmt.Sprintf("%s has a continuous backup that was last written on %s", s.Cluster.Backup.To, spans[len(spans)-1].To.Local().Format(time.DateTime))
+		sign = fmt.Sprintf("%s has a continuous backup that was last written on %s", s.Cluster.Backup.To,
+			spans[len(spans)-1].To.Local().Format(time.DateTime))
 	}
 	if seen.Original != nil {
 		sign += ", and the cluster still runs at " + strings.Join(seen.Original.Endpoints, ", ")
 	}
-	return engine.Local(hint.Add(fmt.Errorf("%w: no host has data, but %s", ErrExisted, sign), f.Remedy+"; muster apply --new-cluster starts without the data"))
+	return engine.Local(hint.Add(fmt.Errorf("%w: no host has data, but %s", ErrExisted, sign),
+		f.Remedy+"; muster apply --new-cluster starts without the data"))
 }
 
 // forgetEnded ends the ledger's entry before a new cluster is created, which may get the same ID.
@@ -241,7 +248,8 @@ func unformed(ctx context.Context, s *converge.State) []*engine.Host {
 	used := slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool {
 		record := h.Facts.Record
 		ours := record.Cluster == s.Cluster.Name && record.Member == h.Name
-		return record.ClusterID != "" || h.Facts.Restoring != (actual.Restoring{}) || h.Facts.Adoption.Begun() || slices.Contains(begun, h) && !ours
+		return record.ClusterID != "" || h.Facts.Restoring != (actual.Restoring{}) ||
+			h.Facts.Adoption.Begun() || slices.Contains(begun, h) && !ours
 	})
 	if !differs || used || len(s.Absent)+len(s.Replaces) > 0 {
 		return nil
@@ -259,10 +267,14 @@ func planClearing(s *converge.State, hosts []*engine.Host) *plan.Plan {
 	for _, h := range hosts {
 		p.Changes = append(p.Changes, plan.Change{
 			Host: h.Name, Action: plan.Update, Kind: plan.Directory, Name: h.Want.Member.DataDir, Task: plan.MoveDataAside,
-			Details: []string{"the member stops, and its data is moved aside: it has never had a leader, and has other addresses than the inventory"},
+			Details: []string{
+				"the member stops, and its data is moved aside: it has never had a leader, and has other addresses than the inventory",
+			},
 		})
 	}
-	p.Changes = append(p.Changes, plan.Change{Action: plan.Note, Kind: plan.Member, Name: s.Cluster.Name, Details: []string{"a second plan then creates the cluster"}})
+	p.Changes = append(p.Changes, plan.Change{
+		Action: plan.Note, Kind: plan.Member, Name: s.Cluster.Name, Details: []string{"a second plan then creates the cluster"},
+	})
 	return p
 }
 

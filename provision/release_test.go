@@ -33,7 +33,8 @@ func TestReleaseChange(t *testing.T) {
 		{from: "0.6.0", to: "0.4.0", rebuilds: true, allow: true},
 		{from: "1.4.0", to: "0.4.0", allow: true, hint: "of the newer release"},
 	} {
-		err := releaseChange{From: *semver.New(c.from), To: *semver.New(c.to), Muster: *semver.New("0.4.0"), Alone: c.alone, Rebuilds: c.rebuilds, AllowDowngrade: c.allow}.Check()
+		err := releaseChange{From: *semver.New(c.from), To: *semver.New(c.to), Muster: *semver.New("0.4.0"),
+			Alone: c.alone, Rebuilds: c.rebuilds, AllowDowngrade: c.allow}.Check()
 		if (err == nil) != (c.hint == "") || !strings.Contains(hint.Of(err), c.hint) {
 			t.Errorf("%+v: %v; %s", c, err, hint.Of(err))
 		}

@@ -110,7 +110,8 @@ func backupSteps(s *converge.State) []engine.Step {
 				s.Report(engine.Warning, name, f.Where, strings.TrimSuffix(f.What+"; "+f.Remedy, "; "))
 			}
 		case diagnosis.Verb(s.Operation) != diagnosis.Apply:
-			s.Report(engine.Warning, name, "", err.Error()+"; the cluster has no current backup until that is repaired, and muster doctor names the fix")
+			s.Report(engine.Warning, name, "",
+				err.Error()+"; the cluster has no current backup until that is repaired, and muster doctor names the fix")
 			return nil
 		default:
 			s.RememberVerified(ctx) // the cluster exists, although the run fails

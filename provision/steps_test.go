@@ -46,7 +46,8 @@ func TestEveryStepIsDeclared(t *testing.T) {
 
 // The names and their order appear in --events and in JSON output.
 func TestNamesOfTheSteps(t *testing.T) {
-	text := "cluster: a\ncontrollers: [{address: 192.0.2.1}]\nkubernetes: {apiservers: [{address: 192.0.2.2}], saveKeys: false}\nbackup: {to: /srv/backup}\n"
+	text := "cluster: a\ncontrollers: [{address: 192.0.2.1}]\nkubernetes: {apiservers: [{address: 192.0.2.2}], saveKeys: false}\nbackup: " +
+		"{to: /srv/backup}\n"
 	cluster, _, err := inventory.Load(filepath.Join(t.TempDir(), "muster.yaml"), strings.NewReader(text), inventory.WithoutSSH())
 	if err != nil {
 		t.Fatal(err)

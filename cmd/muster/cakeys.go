@@ -70,7 +70,8 @@ func (c certs) newPassphrase(ctx context.Context) func(string) ([]byte, error) {
 	}
 	if !c.canPrompt() {
 		return func(string) ([]byte, error) {
-			return nil, usage.Error(errors.New("muster asks for the new passphrase, but standard input is not a terminal"), "run it on a terminal, or set "+newPassphraseVariable)
+			return nil, usage.Error(errors.New("muster asks for the new passphrase, but standard input is not a terminal"),
+				"run it on a terminal, or set "+newPassphraseVariable)
 		}
 	}
 	return func(question string) ([]byte, error) {

@@ -24,7 +24,8 @@ func (w *workstation) adopts(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = c.Close() })
 	h := c.Hosts[0]
-	old := installers.Cluster{Installer: provision.InstallerKubespray, Hosts: c.Hosts, Program: mustPrepare(t, etcdProgram), PKI: filepath.Join(t.TempDir(), "pki"), Flags: map[string]string{"heartbeat-interval": "150", "proxy": "off"}}
+	old := installers.Cluster{Installer: provision.InstallerKubespray, Hosts: c.Hosts, Program: mustPrepare(t, etcdProgram),
+		PKI: filepath.Join(t.TempDir(), "pki"), Flags: map[string]string{"heartbeat-interval": "150", "proxy": "off"}}
 	bundle, err := old.Install(t.Context())
 	if err != nil {
 		t.Fatal(err)

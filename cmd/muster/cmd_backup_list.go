@@ -173,7 +173,9 @@ func (list backupList) tables(cluster *inventory.Cluster, wide bool) (tables []s
 	}
 	var saved, continuous, automatic, scheduled []string
 	for _, s := range list.Snapshots {
-		saved = append(saved, snapshotRow(provision.AutomaticSnapshot{Path: s.File, Time: s.Time, Size: s.Size, Revision: s.Revision, Keys: s.Keys}))
+		saved = append(saved, snapshotRow(provision.AutomaticSnapshot{
+			Path: s.File, Time: s.Time, Size: s.Size, Revision: s.Revision, Keys: s.Keys,
+		}))
 	}
 	several := list.hasSeveralHistories()
 	for _, s := range list.Continuous {

@@ -49,7 +49,8 @@ of another CA.
 	}
 	cmd.Flags().StringVar(&purpose, "for", "", "export for "+kubeAPIServer+" or "+controlPlane)
 	cmd.Flags().StringVar(&client, "client", "", "export for another client with this name")
-	cmd.Flags().BoolVar(&nameless, "no-common-name", false, "with --client, omit the common name, for a client of the JSON API that logs in with a password")
+	cmd.Flags().BoolVar(&nameless, "no-common-name", false,
+		"with --client, omit the common name, for a client of the JSON API that logs in with a password")
 	return cmd
 }
 
@@ -60,10 +61,12 @@ func (c certs) export(ctx context.Context, purpose, client, to string, nameless 
 	case (purpose == "") == (client == ""):
 		return usage.Error(errors.New("export needs either --for or --client"), "pass either --for "+kubeAPIServer+" or --client NAME")
 	case purpose != "" && purpose != kubeAPIServer && purpose != controlPlane:
-		return usage.Error(fmt.Errorf("invalid --for %q", purpose), "use --for "+kubeAPIServer+" or "+controlPlane+", or --client NAME for another client")
+		return usage.Error(fmt.Errorf("invalid --for %q", purpose),
+			"use --for "+kubeAPIServer+" or "+controlPlane+", or --client NAME for another client")
 	}
 	if to == standardInput && isTerminal(c.out) {
-		return usage.Error(errors.New("refusing to write a tar archive with a private key to a terminal"), "pass a directory, or redirect the output")
+		return usage.Error(errors.New("refusing to write a tar archive with a private key to a terminal"),
+			"pass a directory, or redirect the output")
 	}
 	cluster, err := c.loadInventory(inventory.WithoutSSH())
 	if err != nil {

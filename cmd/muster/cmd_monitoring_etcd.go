@@ -47,7 +47,8 @@ func (a *app) openMetricsPorts(ctx context.Context, clusters []*inventory.Cluste
 		}
 		if written = written || wrote; !wrote {
 			fmt.Fprintf(a.err, "warning: Prometheus cannot reach cluster %s: with etcd it gets no key, and needs the metrics port\n"+
-				"hint: set server.metricsAddress in the inventory, or pass --yes to have it written; then run muster apply; %s\n", cluster.Name, metricsExpose)
+				"hint: set server.metricsAddress in the inventory, or pass --yes to have it written; then run muster apply; %s\n",
+				cluster.Name, metricsExpose)
 		}
 	}
 	if written {

@@ -39,7 +39,8 @@ func monitoredEtcd(t *testing.T) (file string, cluster *inventory.Cluster, store
 func runMonitoring(t *testing.T, want int, args ...string) string {
 	t.Helper()
 	var out bytes.Buffer
-	if code := run(t.Context(), append([]string{"monitoring"}, args...), streams{in: strings.NewReader(""), out: &out, err: &out}); code != want {
+	if code := run(t.Context(), append([]string{"monitoring"}, args...),
+		streams{in: strings.NewReader(""), out: &out, err: &out}); code != want {
 		t.Fatalf("exit code %d, want %d:\n%s", code, want, &out)
 	}
 	return out.String()

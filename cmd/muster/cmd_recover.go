@@ -54,7 +54,8 @@ The lost machines must stay off afterwards: recover lists them, and the new endp
 	flags.addLose(f, "that its newest writes may be lost")
 	flags.addOutage(f, otherServerUsage)
 	f.BoolVar(&makesCopy, "copy", false, "on cloned machines, "+copyUsage)
-	f.Int64Var(&bump, "bump-revision", defaultBump, "number to add to the revision of the copy; without the flag, the default is added to the highest known revision")
+	f.Int64Var(&bump, "bump-revision", defaultBump,
+		"number to add to the revision of the copy; without the flag, the default is added to the highest known revision")
 	f.BoolVar(&newCA, "new-ca", false, newCAUsage)
 	f.StringVar(&flags.binaryDir, "binary-dir", "", "install musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
 	f.IntVar(&flags.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")

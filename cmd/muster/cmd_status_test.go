@@ -46,9 +46,11 @@ func TestBackupTextSaysWhereTheNewestIs(t *testing.T) {
 }
 
 func TestBackupTextHasTheAge(t *testing.T) {
-	for age, want := range map[time.Duration]string{0: "", 16 * time.Minute: " (16 min ago)", 5 * time.Hour: " (5 h ago)", 80 * time.Hour: " (3 days ago)"} {
+	for age, want := range map[time.Duration]string{0: "", 16 * time.Minute: " (16 min ago)",
+		5 * time.Hour: " (5 h ago)", 80 * time.Hour: " (3 days ago)"} {
 		at := time.Now().Add(-age)
-		if got := backupText(provision.Status{Backups: &provision.BackupStatus{Complete: at}}); !strings.Contains(got, at.Format(timeFormat)+want+",") {
+		if got := backupText(provision.Status{Backups: &provision.BackupStatus{Complete: at}}); !strings.Contains(got,
+			at.Format(timeFormat)+want+",") {
 			t.Errorf("after %v: %s", age, got)
 		}
 	}

@@ -51,7 +51,9 @@ func TestErrorText(t *testing.T) {
 
 func TestDetailsText(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
-	f := &provision.Failure{Operation: "apply", Errors: []*provision.StepError{{Step: "ready", Host: "a", Err: errors.New("it does not start")}}}
+	f := &provision.Failure{
+		Operation: "apply", Errors: []*provision.StepError{{Step: "ready", Host: "a", Err: errors.New("it does not start")}},
+	}
 	f.Diagnoses = []provision.Diagnosis{{Host: "a", Unit: "ActiveState=failed", Journal: []string{"Starting"}}}
 	if got := detailsText(f); got != f.Details() {
 		t.Errorf("short details are shown as\n%s", got)

@@ -196,7 +196,9 @@ func split(s *scene) {
 }
 
 func oldEtcd(s *scene) {
-	old := installers.Cluster{Installer: provision.InstallerEtcdadm, Hosts: s.hosts, Program: mustPrepare(s.t, etcdProgram), PKI: s.t.TempDir() + "/pki"}
+	old := installers.Cluster{
+		Installer: provision.InstallerEtcdadm, Hosts: s.hosts, Program: mustPrepare(s.t, etcdProgram), PKI: s.t.TempDir() + "/pki",
+	}
 	_, err := old.Install(s.t.Context())
 	s.must(err)
 }

@@ -207,7 +207,9 @@ func (w *workstation) killedAdopting(t *testing.T) {
 		inPlace := (i+turn)%2 == 1
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			c := simulatedCluster(t)
-			old := installers.Cluster{Installer: provision.InstallerEtcdadm, Hosts: c.Hosts, Program: program, PKI: filepath.Join(t.TempDir(), "pki")}
+			old := installers.Cluster{
+				Installer: provision.InstallerEtcdadm, Hosts: c.Hosts, Program: program, PKI: filepath.Join(t.TempDir(), "pki"),
+			}
 			bundle, err := old.Install(t.Context())
 			if err != nil {
 				t.Fatal(err)
@@ -266,7 +268,9 @@ func (w *workstation) killedStacked(t *testing.T) {
 func (w *workstation) killedAdoptingPods(t *testing.T) {
 	random := w.random(t)
 	c := simulatedClusterOf(t, simulated.ClusterOptions{Stacked: true})
-	old := installers.Cluster{Installer: provision.InstallerKubeadm, Hosts: c.Hosts, Program: mustPrepare(t, etcdProgram), PKI: filepath.Join(t.TempDir(), "pki")}
+	old := installers.Cluster{
+		Installer: provision.InstallerKubeadm, Hosts: c.Hosts, Program: mustPrepare(t, etcdProgram), PKI: filepath.Join(t.TempDir(), "pki"),
+	}
 	bundle, err := old.Install(t.Context())
 	if err != nil {
 		t.Fatal(err)

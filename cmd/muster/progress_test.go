@@ -12,7 +12,9 @@ import (
 func TestLiveProgress(t *testing.T) {
 	out := newWaitingWriter("controller-1  musterd: 12 MiB of 29 MiB, 4.0 MiB/s")
 	r := newLiveReporter(out, textWriter{}.wrap, []string{"controller-0"}, false)
-	r.Report(provision.Event{Kind: provision.EventProgress, Step: "programs", Host: "controller-1", Text: "musterd: 12 MiB of 29 MiB, 4.0 MiB/s"})
+	r.Report(provision.Event{
+		Kind: provision.EventProgress, Step: "programs", Host: "controller-1", Text: "musterd: 12 MiB of 29 MiB, 4.0 MiB/s",
+	})
 	out.wait(t)
 	r.stop(true)
 }
@@ -23,7 +25,8 @@ func TestPlainProgress(t *testing.T) {
 	r := &plainReporter{out: &out}
 	r.Report(provision.Event{Kind: provision.EventStarted, Step: "roll"})
 	for second := range 25 {
-		e := provision.Event{Time: time.Unix(int64(second), 0), Kind: provision.EventProgress, Step: "roll", Host: "controller-0", Text: fmt.Sprintf("snapshot: %d MiB of 25 MiB", second)}
+		e := provision.Event{Time: time.Unix(int64(second), 0), Kind: provision.EventProgress, Step: "roll",
+			Host: "controller-0", Text: fmt.Sprintf("snapshot: %d MiB of 25 MiB", second)}
 		r.Report(e)
 		if second < 9 {
 			e.Host = "controller-1"

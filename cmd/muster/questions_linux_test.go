@@ -110,7 +110,9 @@ func (w *workstation) unknownKeyScreen(t *testing.T, dir string, screen func(nam
 // oldCluster returns an inventory of three hosts on which another installer runs etcd.
 func (w *workstation) oldCluster(t *testing.T) string {
 	c := simulatedCluster(t)
-	old := installers.Cluster{Installer: provision.InstallerEtcdadm, Hosts: c.Hosts, Program: mustPrepare(t, etcdProgram), PKI: t.TempDir() + "/pki"}
+	old := installers.Cluster{
+		Installer: provision.InstallerEtcdadm, Hosts: c.Hosts, Program: mustPrepare(t, etcdProgram), PKI: t.TempDir() + "/pki",
+	}
 	if _, err := old.Install(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -182,7 +182,9 @@ func TestTeamsPage(t *testing.T) {
 func (w *team) checkMissingSecrets() {
 	w.expect("bob", "muster validate", "warning: ...backup.credentials: ...no such file or directory")
 	w.expect("bob", "muster exec controller-0 -- true")
-	w.expect("bob", "muster backup list", "error: the list lacks the backups in s3://backups/prod: reading s3://backups/prod needs the keys of the bucket: ...", "hint: get the keys ...")
+	w.expect("bob", "muster backup list",
+		"error: the list lacks the backups in s3://backups/prod: reading s3://backups/prod needs the keys of the bucket: ...",
+		"hint: get the keys ...")
 	for _, command := range []string{"apply --yes", "certs rotate-ca --yes", "certs recover", "certs export --client app ../out", "reset --yes", "recover"} {
 		w.expect("bob", "muster "+command, "error: decrypt ...: no identity in ... is among its recipients", "hint: pass the private key ...")
 	}

@@ -127,7 +127,9 @@ func saveForMuster(ctx context.Context, out io.Writer, endpoint string, place sn
 	return json.NewEncoder(out).Encode(saved.Manifest)
 }
 
-func saveSnapshot(ctx context.Context, endpoint string, access etcdclient.Access, place snapshot.Place, origin snapshot.Origin) (*snapshot.Saved, error) {
+func saveSnapshot(
+	ctx context.Context, endpoint string, access etcdclient.Access, place snapshot.Place, origin snapshot.Origin,
+) (*snapshot.Saved, error) {
 	config, err := etcdclient.TLS(access.CA, pki.Pair{Cert: access.Cert, Key: access.Key})
 	if err != nil {
 		return nil, err

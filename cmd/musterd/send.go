@@ -275,7 +275,8 @@ func actAsOwner(path string) (back func() error, err error) {
 	if int(owned.Uid) == self {
 		return func() error { return nil }, nil
 	}
-	if err := errors.Join(syscall.Setgroups(groupsOf(owned.Uid)), syscall.Setegid(int(owned.Gid)), syscall.Seteuid(int(owned.Uid))); err != nil {
+	if err := errors.Join(syscall.Setgroups(groupsOf(owned.Uid)), syscall.Setegid(int(owned.Gid)),
+		syscall.Seteuid(int(owned.Uid))); err != nil {
 		return nil, fmt.Errorf("become the owner of %s: %w", path, err)
 	}
 	return func() error { return errors.Join(syscall.Seteuid(self), syscall.Setegid(group)) }, nil

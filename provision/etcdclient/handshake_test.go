@@ -128,7 +128,8 @@ func TestShakeWithoutTLS(t *testing.T) {
 		}
 	}()
 	url := "https://" + l.Addr().String()
-	if _, err := TryHandshake(t.Context(), url, own.HealthcheckClient, dialer); err == nil || !strings.Contains(err.Error(), "handshake with "+url) {
+	if _, err := TryHandshake(t.Context(), url, own.HealthcheckClient, dialer); err == nil ||
+		!strings.Contains(err.Error(), "handshake with "+url) {
 		t.Errorf("a port that speaks HTTP: %v", err)
 	}
 	_ = l.Close()

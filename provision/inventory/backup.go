@@ -128,7 +128,8 @@ func (d *document) checkBackup(c *Cluster) {
 	} else if b.Schedule == Never && c.SendsSnapshots() {
 		d.problem(f, "with server.binary, backup.to gets only the scheduled snapshots", "write a schedule such as hourly, or remove backup.to")
 	} else if d.given(f) && b.Schedule != Never && !calendar.Valid(b.Schedule) {
-		d.problem(f, fmt.Sprintf("%q is not a systemd calendar event", printable(b.Schedule)), "write one that systemd-analyze calendar accepts, such as daily or *-*-* 03:00, or never")
+		d.problem(f, fmt.Sprintf("%q is not a systemd calendar event", printable(b.Schedule)),
+			"write one that systemd-analyze calendar accepts, such as daily or *-*-* 03:00, or never")
 	}
 	if f := "backup.keep"; d.given(f) && (b.Keep < 1 || b.Keep > maxBackups) {
 		d.problem(f, fmt.Sprintf("%d is not a valid number of snapshots", b.Keep), fmt.Sprintf("write a number from 1 to %d", maxBackups))

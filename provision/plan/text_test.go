@@ -14,11 +14,14 @@ var update = flag.Bool("update", false, "rewrite the golden files")
 func TestText(t *testing.T) {
 	p := &Plan{Cluster: "prod", Hosts: []string{"a", "b", "c"}, Changes: []Change{
 		{Action: Create, Kind: Certificate, Name: "hosts/c/server.crt", Details: []string{"missing"}},
-		{Host: "a", Action: Update, Kind: Unit, Name: "/etc/systemd/system/musterd.service", Details: []string{"--heartbeat-interval: 100 -> 150"}},
+		{Host: "a", Action: Update, Kind: Unit, Name: "/etc/systemd/system/musterd.service",
+			Details: []string{"--heartbeat-interval: 100 -> 150"}},
 		{Host: "a", Action: Restart, Kind: Service, Name: "musterd.service"},
-		{Host: "b", Action: Update, Kind: Unit, Name: "/etc/systemd/system/musterd.service", Details: []string{"--heartbeat-interval: 100 -> 150"}},
+		{Host: "b", Action: Update, Kind: Unit, Name: "/etc/systemd/system/musterd.service",
+			Details: []string{"--heartbeat-interval: 100 -> 150"}},
 		{Host: "b", Action: Restart, Kind: Service, Name: "musterd.service"},
-		{Host: "c", Action: Note, Kind: Link, Name: "/usr/local/bin/etcdctl", Details: []string{"it exists and is not muster's; it is left alone"}},
+		{Host: "c", Action: Note, Kind: Link, Name: "/usr/local/bin/etcdctl",
+			Details: []string{"it exists and is not muster's; it is left alone"}},
 		{Action: Add, Kind: Member, Name: "c", Details: []string{"as a learner, with the peer URL https://c:2380"}},
 		{Action: Remove, Kind: Member, Name: "d", Details: []string{"4 at https://d:2380, which is not in the inventory"}},
 	}}
@@ -73,7 +76,8 @@ func TestSharedCertificatesAreNoOtherPlan(t *testing.T) {
 		own,
 	}}
 	after := &Plan{Cluster: "events", Hosts: before.Hosts, Changes: []Change{
-		{Host: "events-0", Action: Create, Kind: Certificate, Name: "/etc/muster/pki/ca.crt", Details: []string{"etcd-ca, until 2036"}, Shared: true},
+		{Host: "events-0", Action: Create, Kind: Certificate, Name: "/etc/muster/pki/ca.crt",
+			Details: []string{"etcd-ca, until 2036"}, Shared: true},
 		own,
 	}}
 	if d := Difference(before, after); d != "" || before.Fingerprint() != after.Fingerprint() {

@@ -283,7 +283,8 @@ func dfTool(c *call) error {
 		}
 		row(map[string]string{
 			"source": "/dev/simulated", "size": fmt.Sprint(size / block), "used": fmt.Sprint(used / block),
-			"avail": fmt.Sprint(free / block), "pcent": fmt.Sprintf("%d%%", 100*used/max(used+free, 1)), "target": c.files.mountOf(p), "fstype": "ext4",
+			"avail": fmt.Sprint(free / block), "pcent": fmt.Sprintf("%d%%", 100*used/max(used+free, 1)),
+			"target": c.files.mountOf(p), "fstype": "ext4",
 		})
 	}
 	return nil

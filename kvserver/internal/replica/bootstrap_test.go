@@ -339,7 +339,8 @@ func foundPartly(t *testing.T, config Config, upTo int) {
 func TestOtherClusterIsRefused(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
-	other, err := memberid.ParseInitialCluster("m0="+c.members[0].config.Self.PeerURLs[0]+",m1="+c.members[1].config.Self.PeerURLs[0], "another-token")
+	other, err := memberid.ParseInitialCluster("m0="+c.members[0].config.Self.PeerURLs[0]+",m1="+c.members[1].config.Self.PeerURLs[0],
+		"another-token")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -344,7 +344,8 @@ func TestJoiningIsRefused(t *testing.T) {
 
 	c.change(0, Change{Action: AddMember, PeerURLs: m.config.Self.PeerURLs})
 	other := m.config
-	other.Cluster, _ = memberid.ParseInitialCluster(fmt.Sprintf("m0=http://127.0.0.1:1,m1=%s,x=%s", m.config.Self.PeerURLs[0], c.members[0].config.Self.PeerURLs[0]), "test")
+	other.Cluster, _ = memberid.ParseInitialCluster(fmt.Sprintf("m0=http://127.0.0.1:1,m1=%s,x=%s",
+		m.config.Self.PeerURLs[0], c.members[0].config.Self.PeerURLs[0]), "test")
 	if _, err := Discover(t.Context(), other); !errors.Is(err, memberid.ErrDifferentMembers) {
 		t.Errorf("an --initial-cluster with a member too many: %v", err)
 	}

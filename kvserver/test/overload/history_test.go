@@ -30,7 +30,8 @@ func TestOldVersionsDoNotFillTheQuota(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			ctx := t.Context()
-			cluster := processes.StartCluster(t, processes.Musterd(t), 3, fmt.Sprint("--quota-backend-bytes=", quota), "--limit-growth", "--compact-near-quota")
+			cluster := processes.StartCluster(t, processes.Musterd(t), 3, fmt.Sprint("--quota-backend-bytes=", quota),
+				"--limit-growth", "--compact-near-quota")
 			var clients []*clientv3.Client
 			for _, m := range cluster.Members {
 				client, err := clientv3.New(clientv3.Config{Endpoints: []string{m.ClientURL}, Logger: zap.NewNop()})

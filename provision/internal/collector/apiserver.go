@@ -107,7 +107,9 @@ func (c APIServerHost) read(ctx context.Context, owner ControlPlane) (servers []
 }
 
 // withoutProcess describes the kube-apiserver that a machine is to start, if it has one.
-func (c APIServerHost) withoutProcess(ctx context.Context, host *remote.Host, owner ControlPlane, machine ControlPlaneMachine, defined []definition) (diagnosis.APIServer, error) {
+func (c APIServerHost) withoutProcess(
+	ctx context.Context, host *remote.Host, owner ControlPlane, machine ControlPlaneMachine, defined []definition,
+) (diagnosis.APIServer, error) {
 	a := diagnosis.APIServer{Machine: c.Name, Delivered: true, NotFound: true, Listed: c.Listed}
 	ours, err := owner.PKI.Ours([]byte(machine.Delivered.Text))
 	if err != nil {
@@ -135,7 +137,9 @@ func (c APIServerHost) withoutProcess(ctx context.Context, host *remote.Host, ow
 }
 
 // examine asks a kube-apiserver, tries its connections, and reads its log if it does not work.
-func (c APIServerHost) examine(ctx context.Context, host *remote.Host, owner ControlPlane, p Component, a *diagnosis.APIServer) (err error) {
+func (c APIServerHost) examine(
+	ctx context.Context, host *remote.Host, owner ControlPlane, p Component, a *diagnosis.APIServer,
+) (err error) {
 	together(func() { err = owner.tryConnections(ctx, host, p, a) }, func() {
 		if a.Stopped == "" {
 			noteHealth(a, p.Ask(ctx, host), len(owner.Cluster.Resources()) == 0)
@@ -216,7 +220,9 @@ func (c APIServerHost) describe(owner ControlPlane, p Component) diagnosis.APISe
 }
 
 // compareStores notes how the lists of a kube-apiserver should change.
-func (c APIServerHost) compareStores(ctx context.Context, host *remote.Host, owner ControlPlane, p Component, a *diagnosis.APIServer) error {
+func (c APIServerHost) compareStores(
+	ctx context.Context, host *remote.Host, owner ControlPlane, p Component, a *diagnosis.APIServer,
+) error {
 	if a.Flag = "--" + serversFlag; len(owner.Cluster.Resources()) > 0 {
 		a.Flag = "--" + overridesFlag
 	}

@@ -50,7 +50,9 @@ func (r *Result) useBackup() {
 		r.useSent(b)
 		return
 	}
-	b.LeaderUnread = slices.ContainsFunc(r.Evidence.Hosts, func(h HostReadings) bool { return h.Metrics.State != Present && h.Member.State != Absent })
+	b.LeaderUnread = slices.ContainsFunc(r.Evidence.Hosts, func(h HostReadings) bool {
+		return h.Metrics.State != Present && h.Member.State != Absent
+	})
 	for i, h := range r.Evidence.Hosts {
 		seen, metrics := r.Hosts[i], h.Metrics.Value.Values
 		b.LeaderUnread = b.LeaderUnread && metrics[isLeader] == 0

@@ -58,7 +58,9 @@ func (c *reader) cloneOf(ctx context.Context, h *Host) (string, error) {
 
 // locate compares the start time of the process that answers clients with that of the process on the
 // loopback address of the host. This also works behind NAT, and for a name that leads to another machine.
-func locate(installed desired.Member, facts actual.Facts, started func(url string) float64, lookAgain func() (actual.Facts, error)) location {
+func locate(
+	installed desired.Member, facts actual.Facts, started func(url string) float64, lookAgain func() (actual.Facts, error),
+) location {
 	before := started(installed.ClientURL)
 	if before != 0 && listens(facts, installed.MetricsURL) && started(installed.MetricsURL) == before {
 		return thisMachine

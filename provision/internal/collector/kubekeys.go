@@ -98,7 +98,9 @@ func readKeys(ctx context.Context, host *remote.Host, files []keyFile) (kubekeys
 }
 
 // compareKeys keeps only names of files, because the evidence is logged.
-func (c APIServerHost) compareKeys(ctx context.Context, owner ControlPlane, to *APIServerReadings) (all []diagnosis.KubernetesKeys, err error) {
+func (c APIServerHost) compareKeys(
+	ctx context.Context, owner ControlPlane, to *APIServerReadings,
+) (all []diagnosis.KubernetesKeys, err error) {
 	saved, err := kubekeys.Load(owner.PKI, owner.Cluster)
 	if err != nil {
 		return nil, err

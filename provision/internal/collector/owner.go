@@ -143,7 +143,8 @@ func (o Owner) Mismatch(name string, f actual.Facts) *diagnosis.Mismatch {
 func (o Owner) isCopy(f actual.Facts) bool {
 	return f.Record.MemberID != "" && slices.ContainsFunc(o.hosts, func(h Host) bool {
 		installed := planning.Addresses(f.Files[h.unit().Path].Text, desired.Member{})
-		return h.Name == f.Record.Member && h.Facts.Record.MemberID == f.Record.MemberID && h.Facts.Data == actual.DataFilled && installed.PeerURL == h.Want.Member.PeerURL
+		return h.Name == f.Record.Member && h.Facts.Record.MemberID == f.Record.MemberID &&
+			h.Facts.Data == actual.DataFilled && installed.PeerURL == h.Want.Member.PeerURL
 	})
 }
 

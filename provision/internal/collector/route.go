@@ -119,7 +119,9 @@ func (r route) client(at string, config *tls.Config) (_ *connpool.Client, done f
 }
 
 // ask calls a function with a client of the member at a URL, which must listen.
-func ask[T any](ctx context.Context, r route, config *tls.Config, at string, do func(context.Context, *connpool.Client) (T, error)) (answer T, err error) {
+func ask[T any](
+	ctx context.Context, r route, config *tls.Config, at string, do func(context.Context, *connpool.Client) (T, error),
+) (answer T, err error) {
 	ctx, cancel := r.call(ctx)
 	defer cancel()
 	client, done, err := r.client(at, config)

@@ -109,7 +109,9 @@ func (r *Result) useSent(b *diagnosis.Backup) {
 
 // useFailures takes the latest error. That of one host does not count while the location has a snapshot of its period.
 func useFailures(b *diagnosis.Backup, results map[string]report.Sent) {
-	names := slices.SortedFunc(maps.Keys(results), func(x, y string) int { return cmp.Or(results[x].At.Compare(results[y].At), cmp.Compare(x, y)) })
+	names := slices.SortedFunc(maps.Keys(results), func(x, y string) int {
+		return cmp.Or(results[x].At.Compare(results[y].At), cmp.Compare(x, y))
+	})
 	isListed := slices.ContainsFunc(names, func(name string) bool { return results[name].Unlisted == "" })
 	for _, name := range names {
 		switch sent := results[name]; {

@@ -18,7 +18,8 @@ import (
 )
 
 // surroundingsScript tells whether the program $3 is missing, which other pods may be in the place of the
-// manifest $4, and how full the file systems of $6 to $8 are: of the data, the record, and the snapshots of cluster $5. It shares the session of
+// manifest $4, and how full the file systems of $6 to $8 are: of the data, the record, and the snapshots
+// of cluster $5. It shares the session of
 // settingsScript, which follows it and has the first two arguments.
 //
 //go:embed scripts/surroundings.sh

@@ -32,7 +32,9 @@ func TestSurroundings(t *testing.T) {
 	} {
 		writeFile(t, filepath.Join(dir, name), text)
 	}
-	h := &Host{Want: desired.Host{Units: []desired.Unit{{Path: "ours"}}}, Facts: actual.Facts{Files: map[string]actual.FileFact{"ours": {Text: pod}}}}
+	h := &Host{
+		Want: desired.Host{Units: []desired.Unit{{Path: "ours"}}}, Facts: actual.Facts{Files: map[string]actual.FileFact{"ours": {Text: pod}}},
+	}
 	out, _, _ := strings.Cut(shell(t, surroundingsScript, "", "", "/no/musterd", filepath.Join(dir, "etcd.yaml"), dir, dir, "/no/directory"), endOfSurroundings)
 	got := parseSurroundings(out, nil, h)
 	if want := []string{filepath.Join(dir, "etcd.yaml~"), filepath.Join(dir, "json")}; !slices.Equal(got.Manifests, want) || !got.OtherPod {

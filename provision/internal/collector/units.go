@@ -57,7 +57,9 @@ func readLog(ctx context.Context, h *Host, to *HostReadings) {
 	if serves {
 		count = "1000"
 	}
-	out, err := h.run(ctx, remote.Command{Label: "read the journal", Functions: supervisor.Functions(h.Want), Script: logScript, Args: []string{program, count, h.mainPID()}})
+	out, err := h.run(ctx, remote.Command{
+		Label: "read the journal", Functions: supervisor.Functions(h.Want), Script: logScript, Args: []string{program, count, h.mainPID()},
+	})
 	missing, text, _ := strings.Cut(out, "\n")
 	seconds, text, _ := strings.Cut(text, "\n")
 	age, unknown := time.ParseDuration(seconds + "s")

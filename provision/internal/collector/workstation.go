@@ -136,7 +136,9 @@ func (r *Result) useWorkstation() {
 		Outdated: certs.Outdated, OutdatedHint: certs.OutdatedHint, Signer: certs.Signer, KeyElsewhere: e.Setup.KeyElsewhere, Exposure: e.Setup.Exposure,
 		RenewalAdvice: e.Setup.RenewalAdvice, Copies: e.Copies.Value, DeliversTo: e.Setup.DeliversTo,
 	}
-	ours := slices.ContainsFunc(e.Hosts, func(h HostReadings) bool { return known.Has(h.ClientURL) || h.Facts.Value.ClusterID == known.ClusterID })
+	ours := slices.ContainsFunc(e.Hosts, func(h HostReadings) bool {
+		return known.Has(h.ClientURL) || h.Facts.Value.ClusterID == known.ClusterID
+	})
 	superseded := slices.ContainsFunc(r.Hosts, func(h diagnosis.Host) bool { return h.Member.Serves && slices.Contains(known.Replaced, h.ClusterID) })
 	switch w := &r.Workstation; {
 	case e.Setup.ForeignLedger:

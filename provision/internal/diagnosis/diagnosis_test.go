@@ -155,8 +155,12 @@ func TestFindings(t *testing.T) {
 		"two of five lost":    {5, []accident{on("b", empties), on("c", isNew)}, "b member-emptied: replace b c; c member-emptied: replace b c"},
 		"a host is added":     {3, []accident{func(o *Observation) { o.Hosts = append(o.Hosts, Host{Name: "d"}) }}, "cluster members-differ: apply"},
 
-		"damaged":                  {3, []accident{on("c", exits("Started", damage, "hint: replace this member", "Main process exited"))}, "c member-damaged: replace c"},
-		"damaged, in the log":      {3, []accident{on("c", exits(`{"level":"error","msg":"stopped","error":"the data of this member is corrupt: it differs (reason=damaged)"}`))}, "c member-damaged: replace c"},
+		"damaged": {
+			3, []accident{on("c", exits("Started", damage, "hint: replace this member", "Main process exited"))}, "c member-damaged: replace c",
+		},
+		"damaged, in the log": {3, []accident{
+			on("c", exits(`{"level":"error","msg":"stopped","error":"the data of this member is corrupt: it differs (reason=damaged)"}`)),
+		}, "c member-damaged: replace c"},
 		"stopped by a person":      {3, []accident{on("c", exits(damage)), on("c", stops)}, "c member-stopped: apply"},
 		"exits for another reason": {3, []accident{on("c", exits(damage, "Started", "error: bind: address already in use"))}, "c member-failing: logs c (inspection)"},
 		"has run since":            {3, []accident{on("c", exits(damage, "ready to serve client requests"))}, "c member-failing: logs c (inspection)"},

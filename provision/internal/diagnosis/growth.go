@@ -26,7 +26,8 @@ func (d *diagnosis) growthLimited() {
 		f.What = fmt.Sprintf("the quota is almost full, and the growth of %d prefixes is refused%s; %s", len(limits), d.consumer(), strings.Join(limits, "; "))
 	}
 	if serving := d.serving(); len(serving) > 0 && d.Largest != nil && d.Largest.StoreOldPercent > mostlyOldPercent {
-		f.Remedy = fmt.Sprintf("%d%% of the data are old versions: run muster ctl -- compact %d; if one client rewrites its keys too often, stop it",
+		f.Remedy = fmt.Sprintf("%d%% of the data are old versions: run muster ctl -- compact %d; if one client rewrites its keys too "+
+			"often, stop it",
 			d.Largest.StoreOldPercent, serving[0].Member.Revision)
 	}
 	d.add(f)

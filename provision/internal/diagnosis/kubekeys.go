@@ -20,7 +20,8 @@ type KubernetesKeys struct {
 
 // Finding returns false if the files are the current ones.
 func (k KubernetesKeys) Finding() (Finding, bool) {
-	f := Finding{Where: k.Machine, Code: KubernetesKeysDiffer, Warning: true, Next: apply, Remedy: apply.run() + ", which saves them; then copy or commit the certificate directory"}
+	f := Finding{Where: k.Machine, Code: KubernetesKeysDiffer, Warning: true, Next: apply,
+		Remedy: apply.run() + ", which saves them; then copy or commit the certificate directory"}
 	switch changed := strings.Join(k.Changed, ", "); {
 	case k.First:
 		f.What = "the keys of Kubernetes are not saved yet"

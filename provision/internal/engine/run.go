@@ -38,7 +38,8 @@ func (r *Run) AddHosts() {
 		r.Hosts = append(r.Hosts, &Host{Host: h, run: r})
 	}
 	for i, a := range r.Cluster.Callers() {
-		one := &Host{Host: inventory.Host{Name: a.Name, Address: a.Address, SSH: a.SSH}, run: r, CertificatesManagedElsewhere: i >= len(r.Cluster.APIServers())}
+		one := &Host{Host: inventory.Host{Name: a.Name, Address: a.Address, SSH: a.SSH}, run: r,
+			CertificatesManagedElsewhere: i >= len(r.Cluster.APIServers())}
 		if c, ok := r.Cluster.Controller(a); ok {
 			one.controller = r.Hosts[slices.IndexFunc(r.Hosts, func(h *Host) bool { return h.Name == c.Name })]
 		}

@@ -64,7 +64,9 @@ func table() map[string]func(value string) (hint string) {
 			experimental-distributed-tracing-address experimental-distributed-tracing-service-name experimental-distributed-tracing-instance-id experimental-enable-v2v3
 			cluster-active-size cluster-remove-delay cluster-sync-interval config force max-result-buffer max-retry-attempts
 			peer-heartbeat-interval peer-election-timeout retry-interval snapshot v vv test.coverprofile test.outputdir`},
-		{boolean, `initial-election-tick-advance memory-mlock experimental-memory-mlock socket-reuse-port socket-reuse-address enable-grpc-gateway auto-disarm-nospace compact-near-quota hand-over-when-slow redirect-when-slow compare-members limit-growth compress-raft-log
+		{boolean, `initial-election-tick-advance memory-mlock experimental-memory-mlock socket-reuse-port socket-reuse-address
+			enable-grpc-gateway auto-disarm-nospace compact-near-quota
+			hand-over-when-slow redirect-when-slow compare-members limit-growth compress-raft-log
 			discovery-insecure-transport discovery-insecure-skip-tls-verify strict-reconfig-check pre-vote client-cert-auth auto-tls peer-client-cert-auth peer-auto-tls
 			peer-skip-client-san-verification experimental-peer-skip-client-san-verification enable-pprof enable-log-rotation
 			enable-distributed-tracing experimental-enable-distributed-tracing force-new-cluster unsafe-no-fsync version check-start enable-v2 debug

@@ -23,7 +23,8 @@ func TestEvictsBelow(t *testing.T) {
 		"a flag":                     {"kubelet --eviction-hard=memory.available<1Mi,nodefs.available<40%", "evictionHard: {}", root, 400},
 		"the whole disk is no limit": {"kubelet", "evictionHard: {nodefs.available: 100%}", root, 0},
 	} {
-		output := "\nmuster eviction-flags\n" + c.flags + "\n\nmuster eviction-settings\n" + c.settings + "\nmuster nodefs\n" + root + "\nmuster imagefs\n" + c.images
+		output := "\nmuster eviction-flags\n" + c.flags + "\n\nmuster eviction-settings\n" + c.settings +
+			"\nmuster nodefs\n" + root + "\nmuster imagefs\n" + c.images
 		disk, _ := ParseDisk(title + "/dev/sda1 1000 800 200 80% /var/backups\n")
 		if got := EvictsBelow(output, disk); got != c.kib<<10 {
 			t.Errorf("%s: %d KiB, want %d", name, got>>10, c.kib)

@@ -247,7 +247,9 @@ func (s Source) Prepare(ctx context.Context, cluster *inventory.Cluster, o provi
 		return nil, err
 	}
 	how.File = state.File
-	how.Source = provision.RestoreSource{Place: want.Place.URL, History: state.History, Index: state.Index, ClusterID: state.Cluster, Time: state.Time, Request: request}
+	how.Source = provision.RestoreSource{
+		Place: want.Place.URL, History: state.History, Index: state.Index, ClusterID: state.Cluster, Time: state.Time, Request: request,
+	}
 	return state, nil
 }
 

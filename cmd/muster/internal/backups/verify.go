@@ -103,7 +103,8 @@ func (b Opened) time() time.Time {
 // Judge adds what status knows, if the source is the newest state of the continuous backup that the members write.
 func (v *Verification) Judge(ctx context.Context, cluster *inventory.Cluster, o provision.Options, source Source, opened Opened) {
 	place, err := source.Place(cluster)
-	if _, object := source.split(); opened.State == nil || source.History+object != "" || err != nil || place.URL != provision.ArchivePlace(cluster).URL {
+	if _, object := source.split(); opened.State == nil || source.History+object != "" || err != nil ||
+		place.URL != provision.ArchivePlace(cluster).URL {
 		return
 	}
 	if v.Findings, v.Late, err = provision.JudgeBackup(ctx, cluster, o, opened.State.State); err != nil {
@@ -160,7 +161,9 @@ func restoreToSimulatedHost(ctx context.Context, o provision.Options, file, dir 
 		o.Reporter = withoutKeyWarnings{o.Reporter}
 	}
 	o.Accept = func(context.Context, provision.Harm) (bool, error) { return true, nil } // the simulated host has nothing to lose
-	report, err := provision.Restore(ctx, cluster, o, provision.RestoreOptions{File: file, Confirm: func(provision.Loss) (bool, error) { return true, nil }})
+	report, err := provision.Restore(ctx, cluster, o, provision.RestoreOptions{
+		File: file, Confirm: func(provision.Loss) (bool, error) { return true, nil },
+	})
 	if err != nil {
 		return loaded{}, fmt.Errorf("restore %s to a simulated host: %w", file, err)
 	}

@@ -22,7 +22,8 @@ type Completion struct {
 // Complete returns the inventory that solves every problem of a failed run, or nil.
 func Complete(cluster *inventory.Cluster, failure error) *Completion {
 	var found *provision.PreflightError
-	if !errors.As(failure, &found) || slices.ContainsFunc(found.Problems, func(p provision.PreflightProblem) bool { return found.Interfaces[p.Host] == "" }) {
+	if !errors.As(failure, &found) ||
+		slices.ContainsFunc(found.Problems, func(p provision.PreflightProblem) bool { return found.Interfaces[p.Host] == "" }) {
 		return nil
 	}
 	return completion(cluster, func(text []byte, i int, h inventory.Host) (_ []byte, added string, err error) {

@@ -41,7 +41,9 @@ func TestNearQuota(t *testing.T) {
 		"it has stopped":           {client: true, writes: 1000, compactions: [2]int{1, 1}, highest: 905_000, kept: 500},
 	} {
 		s, clock := &sizedStore{live: c.live, versions: make([]int64, c.tiny)}, clockwork.NewFakeClock()
-		n := &NearQuota{Quota: quota, InUse: s.inUse, Compacted: func() int64 { return s.compacted }, ByClients: func() int64 { return s.byClients }}
+		n := &NearQuota{
+			Quota: quota, InUse: s.inUse, Compacted: func() int64 { return s.compacted }, ByClients: func() int64 { return s.byClients },
+		}
 		n.Settle, n.Clock, n.Logger = func(context.Context) error { return nil }, clock, slog.New(slog.DiscardHandler)
 		n.Revision = func() int64 { return int64(len(s.versions)) }
 		n.Compact = func(_ context.Context, rev int64) error {

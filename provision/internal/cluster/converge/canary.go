@@ -133,7 +133,9 @@ func (s roller) rollBack(ctx context.Context, c *membership.Clients, h *engine.H
 			args = append(args, path, have.Owner+":"+have.Group, fmt.Sprintf("%04o", have.Mode))
 		}
 	}
-	result, err := h.Remote.Run(ctx, remote.Command{Label: "roll back the replaced files", Functions: supervisor.Functions(h.Want), Script: bringBackScript, Args: args})
+	result, err := h.Remote.Run(ctx, remote.Command{
+		Label: "roll back the replaced files", Functions: supervisor.Functions(h.Want), Script: bringBackScript, Args: args,
+	})
 	if err != nil {
 		return errors.Join(failure, err)
 	}

@@ -108,7 +108,8 @@ func (s *State) Refuse(found *preflight.Error) error {
 func (s *State) Examine(hosts []*engine.Host) (*preflight.Error, error) {
 	found, err := s.surveyor().examiner().Examine(hosts,
 		preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock, s.surveyor().checkQuota,
-		preflight.AsRoot(preflight.Ports(nil), s.surveyor().checkPlacement, s.surveyor().checkMove, preflight.Record, preflight.Interrupted, preflight.StoreKeys),
+		preflight.AsRoot(preflight.Ports(nil), s.surveyor().checkPlacement, s.surveyor().checkMove,
+			preflight.Record, preflight.Interrupted, preflight.StoreKeys),
 	)
 	if err != nil {
 		return nil, err

@@ -20,7 +20,9 @@ func TestServingIsOnTheHost(t *testing.T) {
 	} {
 		have := actual.Facts{
 			Unit: actual.UnitFact{Active: "activating"}, SocketsUnknown: c.socket == "",
-			Files: map[string]actual.FileFact{"unit": {Text: "[Service]\nExecStart=/usr/local/bin/musterd --advertise-client-urls=" + inUnit + "\n"}},
+			Files: map[string]actual.FileFact{
+				"unit": {Text: "[Service]\nExecStart=/usr/local/bin/musterd --advertise-client-urls=" + inUnit + "\n"},
+			},
 		}
 		if c.socket != "" {
 			have.Sockets = []actual.Socket{{Address: netip.MustParseAddrPort(c.socket)}}

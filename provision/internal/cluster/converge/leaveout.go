@@ -87,7 +87,8 @@ func (s surveyor) leaveOut(e *engine.Error) *engine.Host {
 func (s *State) WithoutFailed(ctx context.Context, failed engine.Errors) error {
 	names := hostsOf(failed)
 	unread := s.Only(func(h *engine.Host) bool { return h.Facts.Kernel == "" && !slices.Contains(names, h.Name) })
-	if errors.Is(failed, engine.ErrLocal) || s.On(unread, func(h *engine.Host) error { return ReadFactsWithoutBinaries(ctx, h) }) != nil || !s.surveyor().mayLeaveOut(names) {
+	if errors.Is(failed, engine.ErrLocal) || s.On(unread, func(h *engine.Host) error { return ReadFactsWithoutBinaries(ctx, h) }) != nil ||
+		!s.surveyor().mayLeaveOut(names) {
 		return failed
 	}
 	for _, e := range failed {
@@ -145,7 +146,8 @@ func (s *State) SurveyFit(ctx context.Context) error {
 	// A problem with the certificates concerns all hosts, and has its own command.
 	if _, all := s.Findings.Having(diagnosis.StopsSigning).First(); !all {
 		err := s.WithoutUnfit(
-			preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock, preflight.AsRoot(preflight.Ports(nil), s.surveyor().checkPlacement),
+			preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock,
+			preflight.AsRoot(preflight.Ports(nil), s.surveyor().checkPlacement),
 		)
 		if err != nil {
 			return err

@@ -138,7 +138,8 @@ func (s *State) Compare(ctx context.Context, h *engine.Host) error {
 	if err != nil {
 		return engine.Local(err)
 	}
-	compared := planning.Host{Want: h.Want, Have: h.Facts, Programs: map[string]planning.Content{}, Record: s.planner().record(h, ca), Joins: h.Role.New(), Undecided: h.Role.New() && len(s.Roster.Members) == 0}
+	compared := planning.Host{Want: h.Want, Have: h.Facts, Programs: map[string]planning.Content{}, Record: s.planner().record(h, ca),
+		Joins: h.Role.New(), Undecided: h.Role.New() && len(s.Roster.Members) == 0}
 	if s.Roster.ClusterID != 0 {
 		compared.Record.ClusterID = fmt.Sprintf("%x", s.Roster.ClusterID)
 		if id := s.Roster.ID(h); id != 0 {
@@ -184,7 +185,8 @@ func (s planner) planMoves() ([]plan.Change, error) {
 			})
 		}
 		for _, h := range s.Only(func(h *engine.Host) bool { return h.Role.New() }) {
-			moves = append(moves, planning.Move{Action: plan.Add, Name: h.Name, PeerURL: h.Want.Member.PeerURL}, planning.Move{Action: plan.Promote, Name: h.Name})
+			moves = append(moves, planning.Move{Action: plan.Add, Name: h.Name, PeerURL: h.Want.Member.PeerURL},
+				planning.Move{Action: plan.Promote, Name: h.Name})
 		}
 	}
 	for _, move := range moves {

@@ -101,13 +101,15 @@ func (s *State) examineFitness(cluster collector.Target) {
 		return
 	}
 	for _, p := range found.Problems {
-		read[p.Host].Unfit = append(read[p.Host].Unfit, diagnosis.Finding{Where: p.Host, Code: diagnosis.Code(p.Code), What: p.Text, Remedy: p.Hint})
+		read[p.Host].Unfit = append(read[p.Host].Unfit,
+			diagnosis.Finding{Where: p.Host, Code: diagnosis.Code(p.Code), What: p.Text, Remedy: p.Hint})
 	}
 }
 
 func (o ReadOptions) forCollector(s *State, own *datasource.Reader) collector.Options {
 	read := collector.Options{
-		PKI: s.PKI, IsCopy: s.Copy.Is, Spared: s.BackupBelongsToOriginal(), Thorough: o.Compare, Hashes: o.Compare && !o.NoHashes, EtcdPrefix: o.EtcdPrefix,
+		PKI: s.PKI, IsCopy: s.Copy.Is, Spared: s.BackupBelongsToOriginal(), Thorough: o.Compare, Hashes: o.Compare &&
+			!o.NoHashes, EtcdPrefix: o.EtcdPrefix,
 		Inspects: o.APIServers, NewKubernetes: o.NewKubernetes,
 		Rebuilding: o.Tools != nil, Salvaging: diagnosis.Verb(s.Operation) == diagnosis.Recover,
 		Note: func(text string) { s.Report(engine.Note, "compare keys", "", text) },

@@ -125,7 +125,9 @@ func MakeRoom(ctx context.Context, h *engine.Host) error {
 		return nil
 	}
 	if h.Facts.Unit.Loaded { // it may exit again and again
-		_, err := h.Remote.Run(ctx, remote.Command{Label: "stop " + h.Unit().Title(), Functions: supervisor.Functions(h.Want), Script: "unit_stop"})
+		_, err := h.Remote.Run(ctx, remote.Command{
+			Label: "stop " + h.Unit().Title(), Functions: supervisor.Functions(h.Want), Script: "unit_stop",
+		})
 		if err != nil {
 			return err
 		}

@@ -31,7 +31,9 @@ func etcdVersionBy(ctx context.Context, h *engine.Host, ask remote.Command) (str
 
 // AskVersion runs the installed server for its version.
 func AskVersion(h *engine.Host) remote.Command {
-	c := remote.Command{Label: "read the version of the server", Script: `"$1" --version`, Args: []string{install.ProgramPath(h, install.ServerProgram)}}
+	c := remote.Command{
+		Label: "read the version of the server", Script: `"$1" --version`, Args: []string{install.ProgramPath(h, install.ServerProgram)},
+	}
 	if h.Unit().IsPod() {
 		c.Functions, c.Script, c.Args = hostdata.ImageFunctions, `image_run "$1" etcd --version`, []string{h.Want.Image}
 	}

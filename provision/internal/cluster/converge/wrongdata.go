@@ -15,7 +15,9 @@ import (
 // accepts writes again.
 func (s *State) Isolate(ctx context.Context) error {
 	for _, h := range s.Only(func(h *engine.Host) bool { return h.Role == engine.Replaced && s.wrongData[h.Name] != 0 }) {
-		err := h.ChangeByScript(ctx, "stopped the member with wrong data", remote.Command{Label: "stop " + h.Unit().Title(), Functions: supervisor.Functions(h.Want), Script: "unit_stop"})
+		err := h.ChangeByScript(ctx, "stopped the member with wrong data", remote.Command{
+			Label: "stop " + h.Unit().Title(), Functions: supervisor.Functions(h.Want), Script: "unit_stop",
+		})
 		if err != nil {
 			return engine.OnHost(h.Name, err)
 		}

@@ -51,18 +51,19 @@ func connect(password, at string, config *tls.Config, dial etcdclient.Dial, firs
 		c.client.expires.Store(state.PeerCertificates[0].NotAfter.Unix())
 		return nil
 	}
-	c.client.Client, err = etcdclient.Connect(password, at, config, func(ctx context.Context, network, address string) (conn net.Conn, err error) {
-		if conn = c.takeFirst(); conn == nil {
-			if conn, err = dial(ctx, network, address); err != nil {
-				c.retire()
-				return nil, err
+	c.client.Client, err = etcdclient.Connect(password, at, config,
+		func(ctx context.Context, network, address string) (conn net.Conn, err error) {
+			if conn = c.takeFirst(); conn == nil {
+				if conn, err = dial(ctx, network, address); err != nil {
+					c.retire()
+					return nil, err
+				}
 			}
-		}
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.dialed = true
-		return endingConn{conn, c.retire}, nil
-	})
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.dialed = true
+			return endingConn{conn, c.retire}, nil
+		})
 	if err != nil {
 		c.close()
 		return nil, err

@@ -167,7 +167,9 @@ func Certificates(cluster *inventory.Cluster) pki.Spec {
 	return spec
 }
 
-func externalFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle, pairs pki.HostPairs, bootstrap Bootstrap, guard string, known Known) (Host, error) {
+func externalFor(
+	cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle, pairs pki.HostPairs, bootstrap Bootstrap, guard string, known Known,
+) (Host, error) {
 	at, system := placesOf(cluster.Instance), known.Systems[h.Name]
 	at.system = system
 	programs := at.programs(h)

@@ -50,7 +50,9 @@ func Move(dir, aside string) remote.Command {
 
 // MoveBack returns the command that undoes Move. What the directory has meanwhile is moved to other.
 func MoveBack(dir, aside, other string) remote.Command {
-	return remote.Command{Label: "move the old data back", Functions: MoveFunctions, Script: `bring_back "$1" "$2" "$3"`, Args: []string{dir, aside, other}}
+	return remote.Command{
+		Label: "move the old data back", Functions: MoveFunctions, Script: `bring_back "$1" "$2" "$3"`, Args: []string{dir, aside, other},
+	}
 }
 
 // deleteScript empties a mount point and gives it back to root, whose user is about to be removed.

@@ -34,7 +34,8 @@ var StarterFunctions string
 
 // APIServerUnitsFunction prints the names of the services that start a kube-apiserver. Only root can write their files.
 const APIServerUnitsFunction = `apiserver_units() {
-	grep -lsE -e '--etcd-(servers|cafile)|^ExecStart=[^ ]*/kube-apiserver' /etc/systemd/system/*.service /usr/lib/systemd/system/kube*.service |
+	grep -lsE -e '--etcd-(servers|cafile)|^ExecStart=[^ ]*/kube-apiserver' ` +
+	`/etc/systemd/system/*.service /usr/lib/systemd/system/kube*.service |
 		while read -r file; do
 			case $file in *@.service) ;; /etc/*) echo "${file##*/}" ;; *) [ -e "/etc/systemd/system/${file##*/}" ] || echo "${file##*/}" ;; esac
 		done

@@ -196,7 +196,8 @@ func TestOf(t *testing.T) {
 			}
 		}
 		if !got.Is(c.operation, c.phase) || stages != c.stages {
-			t.Errorf("%s: operation %d, phase %d, stages %q; want %d, %d, %q", c.hosts, got.Operation, got.Phase, stages, c.operation, c.phase, c.stages)
+			t.Errorf("%s: operation %d, phase %d, stages %q; want %d, %d, %q", c.hosts, got.Operation,
+				got.Phase, stages, c.operation, c.phase, c.stages)
 		}
 	}
 }

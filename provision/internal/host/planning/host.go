@@ -157,7 +157,8 @@ func (c *comparison) programs() {
 		want := c.Programs[b.Path]
 		switch {
 		case !exists:
-			c.add(plan.UploadProgram, plan.Create, plan.Program, b.Path, fmt.Sprintf("sha256: %.12s, %.1f MiB", want.SHA256, float64(want.Size)/(1<<20)))
+			c.add(plan.UploadProgram, plan.Create, plan.Program, b.Path,
+				fmt.Sprintf("sha256: %.12s, %.1f MiB", want.SHA256, float64(want.Size)/(1<<20)))
 		case have.SHA256 != want.SHA256:
 			c.add(plan.UploadProgram, plan.Update, plan.Program, b.Path, fmt.Sprintf("sha256: %.12s -> %.12s", have.SHA256, want.SHA256))
 		default:

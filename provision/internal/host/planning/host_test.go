@@ -16,7 +16,8 @@ import (
 // wanted is what a host of a cluster of one should have.
 func wanted(t *testing.T, extra string) desired.Host {
 	t.Helper()
-	cluster, _, err := inventory.Load("inventory.yaml", strings.NewReader("cluster: prod\ncontrollers: [10.0.0.1]\nbackup: {schedule: never}\n"+extra))
+	cluster, _, err := inventory.Load("inventory.yaml",
+		strings.NewReader("cluster: prod\ncontrollers: [10.0.0.1]\nbackup: {schedule: never}\n"+extra))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,7 +55,9 @@ func has(want desired.Host) actual.Facts {
 	}
 	for _, file := range want.Files {
 		sum := sha256.Sum256(file.Content)
-		f.Files[file.Path] = actual.FileFact{Mode: file.Mode, Owner: file.Owner, Group: file.Group, SHA256: hex.EncodeToString(sum[:]), Text: string(file.Content)}
+		f.Files[file.Path] = actual.FileFact{
+			Mode: file.Mode, Owner: file.Owner, Group: file.Group, SHA256: hex.EncodeToString(sum[:]), Text: string(file.Content),
+		}
 	}
 	return f
 }
@@ -73,7 +76,9 @@ func TestCompare(t *testing.T) {
 		plan   []string
 	}{
 		{"nothing", func(*actual.Facts) {}, nil},
-		{"no account", func(f *actual.Facts) { f.HasUser, f.HasGroup = false, false }, []string{"create account group muster", "create account user muster"}},
+		{"no account", func(f *actual.Facts) {
+			f.HasUser, f.HasGroup = false, false
+		}, []string{"create account group muster", "create account user muster"}},
 		{"a directory's mode", func(f *actual.Facts) {
 			edit(*f, "/var/lib/muster", func(f *actual.FileFact) { f.Mode = 0o755 })
 		}, []string{"update directory /var/lib/muster (mode: 0755 -> 0700)"}},
@@ -100,11 +105,15 @@ func TestCompare(t *testing.T) {
 		{"flags", func(f *actual.Facts) {
 			edit(*f, unit, func(f *actual.FileFact) {
 				f.SHA256 = "ff"
-				f.Text = strings.Replace(f.Text, "--listen-metrics-urls http://127.0.0.1:2381", "--heartbeat-interval=150 --listen-metrics-urls http://127.0.0.1:9", 1)
+				f.Text = strings.Replace(f.Text, "--listen-metrics-urls http://127.0.0.1:2381",
+					"--heartbeat-interval=150 --listen-metrics-urls http://127.0.0.1:9", 1)
 				f.Text = strings.Replace(f.Text, "--client-cert-auth", "", 1)
 				f.Text = strings.Replace(f.Text, "RestartSec=2s", "RestartSec=9s", 1)
 			})
-		}, []string{"update unit " + unit + " (--client-cert-auth: not set -> set; --listen-metrics-urls: http://127.0.0.1:9 -> http://127.0.0.1:2381; --heartbeat-interval: 150 -> not set; Service/RestartSec: 9s -> 2s)", "restart service musterd.service"}},
+		}, []string{
+			"update unit " + unit + " (--client-cert-auth: not set -> set; --listen-metrics-urls: http://127.0.0.1:9 -> http://127.0.0.1:2381; " +
+				"--heartbeat-interval: 150 -> not set; Service/RestartSec: 9s -> 2s)", "restart service musterd.service",
+		}},
 		{"a comment", func(f *actual.Facts) {
 			edit(*f, unit, func(f *actual.FileFact) { f.SHA256, f.Text = "ff", "# hello\n"+f.Text })
 		}, []string{"update unit " + unit + " (only comments or formatting differ)", "restart service musterd.service"}},
@@ -112,7 +121,8 @@ func TestCompare(t *testing.T) {
 			[]string{"update unit musterd.service (starts at boot: no -> yes)", "start service musterd.service"}},
 		{"a restart that is due", func(f *actual.Facts) { f.RestartPending = true }, []string{"restart service musterd.service"}},
 		{"no record", func(f *actual.Facts) { f.Record = actual.Record{} }, []string{
-			"create record /etc/muster/cluster.json (a member of cluster prod)", "update record /etc/muster/cluster.json (with the cluster ID and the member ID)",
+			"create record /etc/muster/cluster.json (a member of cluster prod)",
+			"update record /etc/muster/cluster.json (with the cluster ID and the member ID)",
 			"create link /etc/muster/member-data (keeps the member from starting without its data)",
 		}},
 		{"another CA in the record", func(f *actual.Facts) { f.Record.CA = "old" }, []string{"update record /etc/muster/cluster.json"}},
@@ -139,7 +149,8 @@ func TestCertificateDetails(t *testing.T) {
 		return string(h.Files[i].Content)
 	}
 	details := strings.Join(certificateDetails(content(one), content(other)), "\n")
-	for _, want := range []string{"names: 10.0.0.1 ", " -> 10.0.0.1 127.0.0.1 ::1 controller-0 etcd.example.com localhost", "issuer: etcd-ca (key ", "expires: "} {
+	for _, want := range []string{"names: 10.0.0.1 ", " -> 10.0.0.1 127.0.0.1 ::1 controller-0 etcd.example.com localhost",
+		"issuer: etcd-ca (key ", "expires: "} {
 		if !strings.Contains(details, want) {
 			t.Errorf("the details lack %q:\n%s", want, details)
 		}
@@ -157,14 +168,18 @@ func TestCertificateDetails(t *testing.T) {
 
 // Directories that are Kubernetes' own stay as they are, links included.
 func TestCompareFilesLeavesDirectories(t *testing.T) {
-	want := desired.ForAPIServer("master", pki.Bundle{CA: []byte("ca"), APIServerEtcdClient: pki.Pair{Cert: []byte("cert"), Key: []byte("key")}})
+	want := desired.ForAPIServer("master", pki.Bundle{
+		CA: []byte("ca"), APIServerEtcdClient: pki.Pair{Cert: []byte("cert"), Key: []byte("key")},
+	})
 	have := actual.Facts{Files: map[string]actual.FileFact{}}
 	for i, d := range want.Directories {
 		have.Files[d.Path] = actual.FileFact{Type: "directory", Target: []string{"/mnt/etc", ""}[i%2], Mode: 0o777, Owner: "kube", Group: "kube"}
 	}
 	for _, f := range want.Files {
 		sum := sha256.Sum256(f.Content)
-		have.Files[f.Path] = actual.FileFact{Type: "regular file", Mode: f.Mode, Owner: f.Owner, Group: f.Group, SHA256: hex.EncodeToString(sum[:])}
+		have.Files[f.Path] = actual.FileFact{
+			Type: "regular file", Mode: f.Mode, Owner: f.Owner, Group: f.Group, SHA256: hex.EncodeToString(sum[:]),
+		}
 	}
 	if changes := (Host{Want: want, Have: have}).CompareFiles(); len(changes) > 0 {
 		t.Errorf("planned %+v", changes)

@@ -14,7 +14,8 @@ import (
 
 func wantedPod(t *testing.T) desired.Host {
 	t.Helper()
-	cluster, _, err := inventory.Load("inventory.yaml", strings.NewReader("cluster: prod\ntopology: stacked\ncontrollers: [10.0.0.1]\nbackup: {schedule: never}\n"))
+	cluster, _, err := inventory.Load("inventory.yaml",
+		strings.NewReader("cluster: prod\ntopology: stacked\ncontrollers: [10.0.0.1]\nbackup: {schedule: never}\n"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +50,8 @@ func TestComparePods(t *testing.T) {
 			[]string{"create image muster.local/etcd:new", "remove image muster.local/etcd:old"}},
 		{"a manifest of somebody else's", func(_ *desired.Host, f *actual.Facts) {
 			f.Unit.NeedsReload, f.RestartPending = true, true
-			f.Files[unit.Manifest] = actual.FileFact{Text: strings.NewReplacer("muster.local/etcd:new", "registry.k8s.io/etcd:3.6.8-0", "--snapshot-count=10000", "--snapshot-count=9").Replace(f.Files[unit.Path].Text)}
+			f.Files[unit.Manifest] = actual.FileFact{Text: strings.NewReplacer("muster.local/etcd:new", "registry.k8s.io/etcd:3.6.8-0",
+				"--snapshot-count=10000", "--snapshot-count=9").Replace(f.Files[unit.Path].Text)}
 		}, []string{"restart service etcd (the kubelet does not run the manifest that muster installed; --snapshot-count: 9 -> 10000; spec.containers.0.image: registry.k8s.io/etcd:3.6.8-0 -> muster.local/etcd:new)"}},
 		{"a manifest that is away", func(_ *desired.Host, f *actual.Facts) { f.Unit.Active = "inactive" },
 			[]string{"start service etcd (by /etc/kubernetes/manifests/etcd.yaml)"}},

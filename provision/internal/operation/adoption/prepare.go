@@ -96,13 +96,15 @@ func (a *Adoption) ConfirmReturn(ask func(context.Context, Takeover) (bool, erro
 
 // Describe says what would happen.
 func (a *Adoption) Describe() Takeover {
-	t := Takeover{Cluster: a.Cluster.Name, Server: install.ServerProgram, InPlace: a.InPlace(), Unit: a.Hosts[0].Unit().Title(), DataDir: a.Hosts[0].Want.Member.DataDir}
+	t := Takeover{Cluster: a.Cluster.Name, Server: install.ServerProgram, InPlace: a.InPlace(),
+		Unit: a.Hosts[0].Unit().Title(), DataDir: a.Hosts[0].Want.Member.DataDir}
 	if a.Hosts[0].Server.Binary != "" {
 		t.Server = "etcd"
 	}
 	t.Kubeadm, t.Warnings, t.Dropped, t.NewCA = a.kubeadmChange, a.examination().changes(), a.examination().dropped(), a.examination().whyNewCA() != ""
 	if a.oldCluster().adoption(a.Hosts[0]).Installer == string(oldetcd.Kubespray) {
-		t.Warnings = append(t.Warnings, "kubespray installs and enables "+oldetcd.UnitName+" at each run; after the adoption "+oldetcd.KubesprayAdvice)
+		t.Warnings = append(t.Warnings,
+			"kubespray installs and enables "+oldetcd.UnitName+" at each run; after the adoption "+oldetcd.KubesprayAdvice)
 	}
 	for _, h := range a.Hosts {
 		for _, loss := range a.examination().losses(h) {

@@ -84,7 +84,8 @@ func (a *Adoption) RehearseLocally(ctx context.Context) (*Rehearsal, error) {
 		return nil, err
 	}
 	r := &Rehearsal{Takeover: a.Describe(), Dropped: a.examination().dropped(), Revision: saved.Revision, Keys: int64(saved.Keys), SnapshotBytes: saved.Size, SaveSeconds: saving.Seconds()}
-	server := oldetcd.Rehearsal{Dir: dir, Program: program, Snapshot: saved.Path, Quota: serverflag.Quota(a.Hosts[0].Server.Flags), Client: a.Members.Client, RootPassword: a.RootPassword}
+	server := oldetcd.Rehearsal{Dir: dir, Program: program, Snapshot: saved.Path, Quota: serverflag.Quota(a.Hosts[0].Server.Flags),
+		Client: a.Members.Client, RootPassword: a.RootPassword}
 	a.Report(engine.Note, "rehearsal", "", "loading the snapshot into musterd on this workstation")
 	started := time.Now()
 	err = server.Run(ctx, func(ctx context.Context, client *clientv3.Client) (err error) {

@@ -43,7 +43,8 @@ func stopOld(ctx context.Context, h *engine.Host, a actual.Adoption) error {
 		sealed = ""
 	}
 	return h.ChangeByScript(ctx, sentence, remote.Command{
-		Label: "stop the old etcd", Functions: supervisor.PodFunctions + supervisor.Functions(h.Want), Script: stopOldScript, Args: []string{a.Unit, a.Manifest, a.Kept, a.DataDir, h.Unit().Path, sealed},
+		Label: "stop the old etcd", Functions: supervisor.PodFunctions + supervisor.Functions(h.Want), Script: stopOldScript,
+		Args: []string{a.Unit, a.Manifest, a.Kept, a.DataDir, h.Unit().Path, sealed},
 	})
 }
 
@@ -53,7 +54,8 @@ func startOld(ctx context.Context, h *engine.Host, a actual.Adoption) error {
 		sentence = fmt.Sprintf("moved %s back to %s, so that the kubelet starts etcd again", a.Kept, a.Manifest)
 	}
 	return h.ChangeByScript(ctx, sentence, remote.Command{
-		Label: "start the old etcd again", Functions: supervisor.PodFunctions, Script: startOldScript, Args: []string{a.Unit, a.Manifest, a.Kept, a.DataDir},
+		Label: "start the old etcd again", Functions: supervisor.PodFunctions, Script: startOldScript,
+		Args: []string{a.Unit, a.Manifest, a.Kept, a.DataDir},
 	})
 }
 
@@ -68,6 +70,7 @@ func changeDataOwner(ctx context.Context, h *engine.Host, dir, owner string) err
 func stopNew(ctx context.Context, h *engine.Host) error {
 	unit := h.Unit().Title()
 	return h.ChangeByScript(ctx, "stopped and disabled "+unit, remote.Command{
-		Label: "stop " + unit, Functions: supervisor.Functions(h.Want), Script: `unit_stop 2>/dev/null; unit_disable 2>/dev/null; rm -f ` + h.Want.Paths.RestartMark,
+		Label: "stop " + unit, Functions: supervisor.Functions(h.Want),
+		Script: `unit_stop 2>/dev/null; unit_disable 2>/dev/null; rm -f ` + h.Want.Paths.RestartMark,
 	})
 }

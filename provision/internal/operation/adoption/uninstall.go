@@ -49,7 +49,8 @@ func uninstall(ctx context.Context, h *engine.Host, oldUnit string) error {
 		script += "systemctl stop " + path.Base(hostdata.ImageUnitPath) + " 2>/dev/null\nimage_tidy ''\n"
 	}
 	return h.ChangeByScript(ctx, "removed the binaries and units of muster", remote.Command{
-		Label: "remove the installed files", Functions: hostdata.ImageFunctions, Script: script + `rm -f -- "$@" && systemctl daemon-reload`, Args: paths,
+		Label: "remove the installed files", Functions: hostdata.ImageFunctions,
+		Script: script + `rm -f -- "$@" && systemctl daemon-reload`, Args: paths,
 	})
 }
 

@@ -22,10 +22,13 @@ func (r *Recovery) decide() (find *Choice, inMemory bool, err error) {
 		find, err = findOf(r.Cluster.Name, decision, r.From)
 		return find, err == nil && decision.Source.InMemory, err
 	}
-	find = &Choice{Cluster: r.Cluster.Name, Without: []string{}, Doubts: []string{"this is the data that was restored by hand, with all writes since then"}}
+	find = &Choice{
+		Cluster: r.Cluster.Name, Without: []string{}, Doubts: []string{"this is the data that was restored by hand, with all writes since then"},
+	}
 	for _, h := range r.seen.Hosts {
 		view := r.seen.Of(h.Name).Member.Value.View
-		c := Copy{Host: h.Name, Server: install.ServerProgram, Cluster: h.Member.ClusterID, Member: h.Member.ID, Term: view.RaftTerm, Index: view.RaftIndex, Revision: view.Revision, Voters: len(view.Members), Votes: true}
+		c := Copy{Host: h.Name, Server: install.ServerProgram, Cluster: h.Member.ClusterID, Member: h.Member.ID,
+			Term: view.RaftTerm, Index: view.RaftIndex, Revision: view.Revision, Voters: len(view.Members), Votes: true}
 		switch {
 		case h.Name == r.From:
 			find.Copies = slices.Insert(find.Copies, 0, c)

@@ -233,7 +233,8 @@ func (r *Removal) checkOwner(e *preflight.Exam) error {
 	case foreign != nil:
 		e.Problem(foreign.Text, foreign.Hint)
 	case !proven && owner.HasCA():
-		e.Problem(fmt.Sprintf("this host trusts a different CA (SHA-256 %.16s...) than the one in %s, so it belongs to another cluster", record.CA, r.Cluster.PKI.Dir), collector.LeaveOut)
+		e.Problem(fmt.Sprintf("this host trusts a different CA (SHA-256 %.16s...) than the one in %s, so it belongs to another cluster",
+			record.CA, r.Cluster.PKI.Dir), collector.LeaveOut)
 	case record == (actual.Record{}) && r.Data && e.Facts.Data == actual.DataFilled:
 		e.Problem(dir+" contains data, and no record says that it belongs to this cluster", "remove it by hand if it is not needed")
 	case r.Data && record != (actual.Record{}) && record.DataDir != dir && e.Facts.Data == actual.DataFilled && !isCopy(e.Facts):

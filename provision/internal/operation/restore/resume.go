@@ -81,7 +81,8 @@ func findSnapshot(ctx context.Context, s *converge.State, begun actual.Restoring
 			s.Log.Debug("the host does not have the snapshot of the restore", "host", h.Name, "path", from, "error", err)
 		}
 	}
-	return nil, engine.Local(hint.Add(fmt.Errorf("a restore that started at %s was interrupted, and neither this workstation nor a host has its snapshot", begun.Begun.Format(time.RFC3339)),
+	return nil, engine.Local(hint.Add(fmt.Errorf("a restore that started at %s was interrupted, and neither this workstation nor a host "+
+		"has its snapshot", begun.Begun.Format(time.RFC3339)),
 		fmt.Sprintf("run muster restore with the same file (SHA-256 %.16s...), or name another snapshot or time", begun.Saved)))
 }
 

@@ -143,7 +143,8 @@ func (s *Restore) recall(ctx context.Context, known workstation.Ledger) {
 	if len(spans) == 0 {
 		return
 	}
-	if last := spans[len(spans)-1]; last.Revision == 0 && last.Cluster != known.ClusterID && last.Name() != s.Source.History && !s.replaced.live {
+	if last := spans[len(spans)-1]; last.Revision == 0 && last.Cluster != known.ClusterID &&
+		last.Name() != s.Source.History && !s.replaced.live {
 		if err := s.readRevision(ctx, last); err != nil {
 			s.Report(engine.Warning, "examine", "", fmt.Sprintf("the revision of cluster %s in the continuous backup is unknown: %v", last.Cluster, err))
 		}

@@ -96,7 +96,8 @@ func (s *Restore) presentHost(ctx context.Context) string {
 		h := s.Hosts[slices.IndexFunc(s.Hosts, func(h *engine.Host) bool { return h.Name == c.Name })]
 		isPresent := s.hasHistory(h) && !c.InMemory && c.Serves == s.replaced.live
 		knowsRevision := max(c.Holds.Revision, c.Data.Revision) > 0
-		if isPresent && knowsRevision && datasource.CanSaveLater(ctx, s.Sources(), h, seen.Of(h.Name).Member.Value.View.DBSize, Room(s.Contents.Size)) {
+		if isPresent && knowsRevision &&
+			datasource.CanSaveLater(ctx, s.Sources(), h, seen.Of(h.Name).Member.Value.View.DBSize, Room(s.Contents.Size)) {
 			return c.Name
 		}
 	}
@@ -130,7 +131,8 @@ func (s *Restore) saveAside(ctx context.Context, begun actual.Restoring) error {
 	if begun.Unsaved == "" {
 		return nil
 	}
-	saved, complete, err := s.tools().SaveReplaced(ctx, s.Sources(), begun, snapshot.Place{Dir: s.Members.BackupDir(beforeDir), Recipient: s.Cluster.Backup.EncryptTo()})
+	saved, complete, err := s.tools().SaveReplaced(ctx, s.Sources(), begun,
+		snapshot.Place{Dir: s.Members.BackupDir(beforeDir), Recipient: s.Cluster.Backup.EncryptTo()})
 	if err != nil {
 		if !begun.Recovers { // the snapshot of an earlier run lacks what the old members have written since
 			s.Before = ""
@@ -174,7 +176,9 @@ func (s *Restore) warnUnsaved(ctx context.Context, cause error) error {
 	if ctx.Err() != nil || errors.Is(cause, remote.ErrConnectionLost) {
 		return cause
 	}
-	s.Report(engine.Warning, "save", "", fmt.Sprintf("the replaced state cannot be saved (%v); its data stays on the hosts, where musterd salvage can make a snapshot of it", cause))
+	s.Report(engine.Warning, "save", "",
+		fmt.Sprintf("the replaced state cannot be saved (%v); its data stays on the hosts, where musterd salvage can make a snapshot of it",
+			cause))
 	return nil
 }
 

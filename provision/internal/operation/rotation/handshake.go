@@ -70,7 +70,9 @@ func endpoints(h *engine.Host) []endpoint {
 }
 
 // shakeAll makes a handshake with every endpoint of the host's member.
-func shakeAll(ctx context.Context, h *engine.Host, pair pki.Pair, judge func(url string, role pki.Role, shown etcdclient.Handshake) error) error {
+func shakeAll(
+	ctx context.Context, h *engine.Host, pair pki.Pair, judge func(url string, role pki.Role, shown etcdclient.Handshake) error,
+) error {
 	for _, e := range endpoints(h) {
 		call, cancel := context.WithTimeout(ctx, h.Remote.Limit(membership.CallTimeout))
 		shown, err := etcdclient.TryHandshake(call, e.url, pair, connpool.Through(h.Remote).DialContext)

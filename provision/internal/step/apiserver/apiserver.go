@@ -58,7 +58,9 @@ func Look(ctx context.Context, a *engine.Host) (err error) {
 
 // Examine returns what prevents the delivery of the files.
 func Examine(r *engine.Run, store *pki.Store) (*preflight.Error, error) {
-	looked := slices.DeleteFunc(slices.Clone(r.APIServers), func(a *engine.Host) bool { return a.Remote == nil || a.CertificatesManagedElsewhere })
+	looked := slices.DeleteFunc(slices.Clone(r.APIServers), func(a *engine.Host) bool {
+		return a.Remote == nil || a.CertificatesManagedElsewhere
+	})
 	alone := func(checks ...preflight.Check) preflight.Check {
 		return func(e *preflight.Exam) error {
 			if e.Controller() != nil { // the controller is examined itself

@@ -34,7 +34,9 @@ type formerData struct {
 
 // SaveReplaced saves the state that a restore has replaced, from the most complete data of its stopped
 // members. complete reports that it has every acknowledged write.
-func (r *Reader) SaveReplaced(ctx context.Context, s *Run, begun actual.Restoring, place snapshot.Place) (_ *snapshot.Saved, complete bool, err error) {
+func (r *Reader) SaveReplaced(
+	ctx context.Context, s *Run, begun actual.Restoring, place snapshot.Place,
+) (_ *snapshot.Saved, complete bool, err error) {
 	found, state := make([]formerData, len(s.Hosts)), collector.TargetOf(s.Run).Phase()
 	err = s.On(s.Hosts, func(h *engine.Host) (err error) {
 		found[slices.Index(s.Hosts, h)], err = r.inspectFirst(ctx, s, h, formerPlaces(h, state))

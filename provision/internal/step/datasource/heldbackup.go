@@ -20,7 +20,9 @@ const keptFree = 1 << 30
 
 // HoldState has a host save a state of the inventory's continuous backup, which must not be encrypted.
 // A restore must follow, which tidies up there. The host is given up unless it lists a bucket within reachLimit.
-func (r *Reader) HoldState(ctx context.Context, s *Run, span archive.Span, at time.Time, reachLimit time.Duration) (file Held, state archive.State, err error) {
+func (r *Reader) HoldState(
+	ctx context.Context, s *Run, span archive.Span, at time.Time, reachLimit time.Duration,
+) (file Held, state archive.State, err error) {
 	b, h := s.Cluster.Backup, s.Hosts[0]
 	if path.IsAbs(b.To) {
 		if h, _, err = Newest(ctx, s.Run, b.To); err != nil {

@@ -110,7 +110,9 @@ func askMember(ctx context.Context, s *Run, h *engine.Host, query string) (resul
 	if err != nil {
 		return result, err
 	}
-	transport := &http.Transport{DialContext: connpool.Through(h.Remote).DialContext, TLSClientConfig: config, TLSHandshakeTimeout: patience, DisableKeepAlives: true}
+	transport := &http.Transport{
+		DialContext: connpool.Through(h.Remote).DialContext, TLSClientConfig: config, TLSHandshakeTimeout: patience, DisableKeepAlives: true,
+	}
 	response, err := transport.RoundTrip(request)
 	if err != nil && ctx.Err() == nil && h.Server.Flags["listen-client-http-urls"] != "" { // the client port serves only gRPC
 		return result, errNoProbe

@@ -17,7 +17,8 @@ import (
 	"muster/provision/remote"
 )
 
-// snapshotScript runs the services $1 and $2 to their ends. It joins a run, but not the pause after a failed one. Only the first has to succeed.
+// snapshotScript runs the services $1 and $2 to their ends. It joins a run, but not the pause after a
+// failed one. Only the first has to succeed.
 //
 //go:embed scripts/send.sh
 var snapshotScript string

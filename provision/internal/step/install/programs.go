@@ -122,7 +122,8 @@ func (p Programs) upload(ctx context.Context, h *engine.Host, changes []plan.Cha
 func importImage(ctx context.Context, h *engine.Host, image string) error {
 	i := slices.IndexFunc(h.Want.Binaries, func(b desired.Binary) bool { return b.Program == desired.ImageProgram })
 	err := h.ChangeByScript(ctx, "imported the image "+image, remote.Command{
-		Label: "import the image", Functions: hostdata.ImageFunctions, Script: `image_import "$1" "$2"`, Args: []string{h.Want.Binaries[i].Path, image},
+		Label: "import the image", Functions: hostdata.ImageFunctions, Script: `image_import "$1" "$2"`,
+		Args: []string{h.Want.Binaries[i].Path, image},
 	})
 	if err == nil {
 		h.MarkImage(image)

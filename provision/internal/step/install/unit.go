@@ -29,7 +29,8 @@ func Unit(ctx context.Context, h *engine.Host) error {
 	unit := h.Unit()
 	enable := len(h.Take(plan.EnableUnit)) > 0
 	if reload && !enable && !unit.IsPod() { // enabling reloads
-		if _, err := h.Remote.Run(ctx, remote.Command{Label: "reload " + unit.Title(), Functions: supervisor.Functions(h.Want), Script: "unit_reload"}); err != nil {
+		if _, err := h.Remote.Run(ctx,
+			remote.Command{Label: "reload " + unit.Title(), Functions: supervisor.Functions(h.Want), Script: "unit_reload"}); err != nil {
 			return err
 		}
 	}

@@ -60,7 +60,9 @@ func Connect(ctx context.Context, r *engine.Run, h *engine.Host) error {
 
 // APIServerHost describes one of the Machines to package collector.
 func APIServerHost(r *engine.Run, h *engine.Host) collector.APIServerHost {
-	listed := slices.ContainsFunc(r.APIServers, func(a *engine.Host) bool { return cmp.Or(a.Controller(), a) == h && !a.CertificatesManagedElsewhere })
+	listed := slices.ContainsFunc(r.APIServers, func(a *engine.Host) bool {
+		return cmp.Or(a.Controller(), a) == h && !a.CertificatesManagedElsewhere
+	})
 	return collector.APIServerHost{Name: h.Name, Listed: listed, Connect: func(ctx context.Context) (*remote.Host, error) {
 		err := Connect(ctx, r, h)
 		return h.Remote, err

@@ -72,7 +72,9 @@ func (p Plane) putBack(ctx context.Context, c component, from, to collector.Mani
 		return err
 	}
 	failing := component{host: c.host, Component: collector.Component{Name: c.Name, Pod: true}}
-	if at := slices.IndexFunc(machine.Processes, func(now collector.Component) bool { return now.PID != "" && now.Continues(c.Component) }); at >= 0 {
+	if at := slices.IndexFunc(machine.Processes, func(now collector.Component) bool {
+		return now.PID != "" && now.Continues(c.Component)
+	}); at >= 0 {
 		failing.Component = machine.Processes[at]
 	}
 	if err := p.swap(ctx, failing, from, to, "restored the old "+to.Path); err != nil {

@@ -109,7 +109,9 @@ var errNotListed = errors.New("the member list does not show the change yet")
 
 // do makes one change of the members, and repeats it until the list shows it: an answer can
 // get lost, and a change can be refused for a moment.
-func (c *Clients) do(ctx context.Context, what, sentence string, done func(planning.Members) bool, change func(context.Context, *clientv3.Client) error) error {
+func (c *Clients) do(
+	ctx context.Context, what, sentence string, done func(planning.Members) bool, change func(context.Context, *clientv3.Client) error,
+) error {
 	tried := false
 	err := c.Until(ctx, what, func(ctx context.Context) error {
 		now := c.AskAll(ctx)

@@ -170,7 +170,9 @@ func (c *Clients) Until(ctx context.Context, what string, try func(context.Conte
 var errNotListening = errors.New("no process listens on the client port")
 
 // ask calls a function with a client of the member at a client URL, seen from a host.
-func ask[T any](ctx context.Context, c *Clients, from *engine.Host, at string, do func(context.Context, *clientv3.Client) (T, error)) (answer T, err error) {
+func ask[T any](
+	ctx context.Context, c *Clients, from *engine.Host, at string, do func(context.Context, *clientv3.Client) (T, error),
+) (answer T, err error) {
 	members := connpool.Through(from.Remote)
 	if members.Reach(ctx, at, c.config, listenTimeout) != nil {
 		return answer, errNotListening

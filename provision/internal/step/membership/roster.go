@@ -94,7 +94,8 @@ func (c *Clients) Ask(ctx context.Context, hosts []*engine.Host, known map[strin
 	}
 	answer.Leader, answer.ClusterID = v.Leader, v.ClusterID
 	for _, m := range v.Members {
-		answer.Members = append(answer.Members, planning.Listed{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, Learner: m.IsLearner, Replaced: slices.Contains(c.Replaced, m.ID), Ignored: c.isAbsent(m)})
+		answer.Members = append(answer.Members, planning.Listed{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs,
+			ClientURLs: m.ClientURLs, Learner: m.IsLearner, Replaced: slices.Contains(c.Replaced, m.ID), Ignored: c.isAbsent(m)})
 	}
 	var wg sync.WaitGroup
 	for i := range answer.Members {

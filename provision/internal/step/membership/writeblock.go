@@ -38,7 +38,8 @@ func set(ctx context.Context, c *Clients, hosts []*engine.Host, action pb.AlarmR
 			client, err := c.ClientOf(h)
 			if err == nil {
 				call, cancel := context.WithTimeout(ctx, h.Remote.Limit(CallTimeout))
-				_, err = pb.NewMaintenanceClient(client.ActiveConnection()).Alarm(call, &pb.AlarmRequest{Action: action, MemberID: diagnosis.SealID, Alarm: pb.AlarmType_CORRUPT})
+				_, err = pb.NewMaintenanceClient(client.ActiveConnection()).Alarm(call,
+					&pb.AlarmRequest{Action: action, MemberID: diagnosis.SealID, Alarm: pb.AlarmType_CORRUPT})
 				cancel()
 			}
 			if err == nil {

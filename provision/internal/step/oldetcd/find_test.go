@@ -18,7 +18,9 @@ func TestWhatStartsAProcess(t *testing.T) {
 	}{
 		{"store.service", collector.Process{Name: "etcd-v3.5.9", Counts: true, Unit: "store.service"}},
 		{"k3s etcd-snapshot save", collector.Process{Name: "k3s-server", Counts: true, Unit: "k3s.service"}},
-		{"rke2 etcd-snapshot save", collector.Process{Name: "etcd", Counts: true, Pod: "1", Arguments: []string{"--config-file=/var/lib/rancher/rke2/server/db/etcd/config"}}},
+		{"rke2 etcd-snapshot save", collector.Process{
+			Name: "etcd", Counts: true, Pod: "1", Arguments: []string{"--config-file=/var/lib/rancher/rke2/server/db/etcd/config"},
+		}},
 		{"container of Docker", collector.Process{Name: "etcd", InEngine: true}},
 		{"etcdctl --endpoints URL", collector.Process{Name: "etcd", InEngine: true, Arguments: withFile}},
 		{"no unit or static pod", collector.Process{Name: "etcd", Counts: true}},
@@ -45,7 +47,9 @@ func TestWhatStartsAProcess(t *testing.T) {
 func TestChoiceIfNoUnitRunsAnEtcdAtThePort(t *testing.T) {
 	at := func(source, port string, p collector.Process) *Installation {
 		p.HostNetwork = true
-		return &Installation{Etcd: Etcd{Source: source, Active: source != "stopped", Flags: map[string]string{"advertise-client-urls": "http://h:" + port}}, Process: p}
+		return &Installation{Etcd: Etcd{
+			Source: source, Active: source != "stopped", Flags: map[string]string{"advertise-client-urls": "http://h:" + port},
+		}, Process: p}
 	}
 	byRoot, inDocker := collector.Process{Counts: true}, collector.Process{InEngine: true}
 	unit, stopped := []*Installation{at("other.service", "6666", byRoot)}, at("stopped", "2379", collector.Process{})

@@ -19,7 +19,8 @@ func hostWith(addresses string) *engine.Host {
 	for pair := range strings.FieldsSeq(addresses) {
 		name, text, _ := strings.Cut(pair, "=")
 		ip := netip.MustParseAddr(text)
-		n.Local, n.Addresses = append(n.Local, netip.PrefixFrom(ip, ip.BitLen())), append(n.Addresses, actual.InterfaceAddress{Interface: name, IP: ip})
+		n.Local, n.Addresses = append(n.Local, netip.PrefixFrom(ip, ip.BitLen())),
+			append(n.Addresses, actual.InterfaceAddress{Interface: name, IP: ip})
 		n.Subnets = append(n.Subnets, netip.PrefixFrom(ip, 24))
 	}
 	return h

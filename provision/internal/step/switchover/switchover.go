@@ -125,5 +125,7 @@ unit_reload`
 
 // BringBack returns the command that undoes all changes of the files that Keep has copied.
 func BringBack(h *engine.Host) remote.Command {
-	return remote.Command{Label: "bring the old files back", Functions: supervisor.Functions(h.Want), Script: bringBackScript, Args: switched(h)}
+	return remote.Command{
+		Label: "bring the old files back", Functions: supervisor.Functions(h.Want), Script: bringBackScript, Args: switched(h),
+	}
 }

@@ -47,7 +47,9 @@ func newAdoption(t *testing.T, installer oldetcd.Installer, members int, adjust 
 	t.Helper()
 	program := buildEtcd(t)
 	l := newLab(t, members, func(_ int, o *simulated.HostOptions) { o.Kubelet = installer == oldetcd.Kubeadm })
-	a := &adoptionLab{lab: l, old: installers.Cluster{Installer: installer, Hosts: l.hosts, Program: program, PKI: filepath.Join(l.dir, "old-pki")}}
+	a := &adoptionLab{
+		lab: l, old: installers.Cluster{Installer: installer, Hosts: l.hosts, Program: program, PKI: filepath.Join(l.dir, "old-pki")},
+	}
 	for _, f := range adjust {
 		f(&a.old)
 	}

@@ -135,7 +135,9 @@ func TestAdoptRefusesTwoClusters(t *testing.T) {
 			t.Parallel()
 			a := &adoptionLab{lab: newLab(t, 2)}
 			for i, h := range a.hosts {
-				c := installers.Cluster{Installer: oldetcd.Etcdadm, Hosts: []*simulated.Host{h}, Program: buildEtcd(t), PKI: filepath.Join(a.lab.dir, "old-pki")}
+				c := installers.Cluster{
+					Installer: oldetcd.Etcdadm, Hosts: []*simulated.Host{h}, Program: buildEtcd(t), PKI: filepath.Join(a.lab.dir, "old-pki"),
+				}
 				if !shared {
 					c.PKI += fmt.Sprint(i)
 				}

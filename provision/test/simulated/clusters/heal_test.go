@@ -95,7 +95,8 @@ func TestHeal(t *testing.T) {
 	}
 	l.load("heal: true\n" + hooks)
 	l.age(12*time.Hour, false)
-	if got := l.heal(); len(got.Replaced) > 0 || got.Renewed == 0 || !slices.Equal(ran(t, ranHooks), []string{"after-certs certs renew test all ok"}) {
+	if got := l.heal(); len(got.Replaced) > 0 || got.Renewed == 0 ||
+		!slices.Equal(ran(t, ranHooks), []string{"after-certs certs renew test all ok"}) {
 		t.Errorf("the certificates were not renewed: %+v", got)
 	}
 

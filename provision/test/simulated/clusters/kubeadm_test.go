@@ -96,7 +96,8 @@ func TestKubeadmLeavesTheMemberAlone(t *testing.T) {
 	if _, err := provision.RenewCertificates(a.context(), a.cluster, a.opts, provision.Renewal{}); err != nil {
 		a.fatal(err)
 	}
-	if c := a.doctor(); len(c.unexpected()) > 0 || len(c.Warnings) != 2 || c.Warnings[0].Code != "no-remote-backup" || c.Warnings[1].Code != "no-kubernetes-keys" {
+	if c := a.doctor(); len(c.unexpected()) > 0 || len(c.Warnings) != 2 || c.Warnings[0].Code != "no-remote-backup" ||
+		c.Warnings[1].Code != "no-kubernetes-keys" {
 		t.Errorf("doctor: %+v %+v", c.Findings, c.Warnings)
 	}
 	a.undo()

@@ -113,10 +113,11 @@ func TestInterruptedRecoverOfARunningMember(t *testing.T) {
 				cancel()
 			}
 		})
-		_, err := provision.Recover(ctx, l.cluster, o, provision.RecoverOptions{From: "controller-0", Confirm: func(recovery.Choice) (bool, error) {
-			l.put(0, "k2", step.after)
-			return true, nil
-		}})
+		_, err := provision.Recover(ctx, l.cluster, o,
+			provision.RecoverOptions{From: "controller-0", Confirm: func(recovery.Choice) (bool, error) {
+				l.put(0, "k2", step.after)
+				return true, nil
+			}})
 		cancel()
 		s := l.status()
 		if err == nil || len(s.Findings) == 0 || !strings.Contains(s.Findings[0].Next, step.next) {

@@ -149,7 +149,8 @@ func TestRestore(t *testing.T) {
 		t.Fatal(err)
 	}
 	leave := func(more string) {
-		l.sh(2, fmt.Sprintf(`echo '{"snapshot":%q,"begun":"2026-01-01T00:00:00Z","moved":true%s}' >/etc/muster/restore.json`, record.Snapshot, more))
+		l.sh(2, fmt.Sprintf(`echo '{"snapshot":%q,"begun":"2026-01-01T00:00:00Z","moved":true%s}' >/etc/muster/restore.json`,
+			record.Snapshot, more))
 	}
 	leave("") // as 0.8.0 wrote it
 	if _, err := provision.Apply(l.context(), l.cluster, l.opts); err == nil || !strings.Contains(err.Error(), "0.8.0 or earlier") {

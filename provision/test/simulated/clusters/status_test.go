@@ -43,11 +43,13 @@ func TestStatus(t *testing.T) {
 		if m.Leader {
 			leaders++
 		}
-		if !m.Healthy || m.Problem != "" || m.ID != applied.Members[i].ID || m.Version == "" || m.RaftIndex == 0 || m.RaftTerm == 0 || m.DBSize == 0 {
+		if !m.Healthy || m.Problem != "" || m.ID != applied.Members[i].ID || m.Version == "" ||
+			m.RaftIndex == 0 || m.RaftTerm == 0 || m.DBSize == 0 {
 			t.Errorf("%+v", m)
 		}
 		if !m.CertificateExpires.Equal(applied.Members[i].CertificateExpires) || time.Until(m.CertificateExpires) < 300*24*time.Hour {
-			t.Errorf("%s serves with a certificate until %v, and until %v was made", m.Name, m.CertificateExpires, applied.Members[i].CertificateExpires)
+			t.Errorf("%s serves with a certificate until %v, and until %v was made", m.Name,
+				m.CertificateExpires, applied.Members[i].CertificateExpires)
 		}
 	}
 	if leaders != 1 {

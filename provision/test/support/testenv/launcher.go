@@ -11,7 +11,8 @@ import (
 // launcher on simulated hosts, and muster does not read, hash and upload 30 MiB in every operation.
 // The program gets the variables, each NAME=VALUE, in addition to its environment.
 func BuildLauncher(output, program string, variables ...string) error {
-	return goBuild("", output, "muster/provision/test/support/testenv/testdata/launcher", "-X 'main.program="+program+"' -X 'main.variables="+strings.Join(variables, " ")+"'")
+	return goBuild("", output, "muster/provision/test/support/testenv/testdata/launcher",
+		"-X 'main.program="+program+"' -X 'main.variables="+strings.Join(variables, " ")+"'")
 }
 
 // Thrifty has the variables that save processor time when dozens of programs share a machine.
