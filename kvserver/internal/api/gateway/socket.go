@@ -41,7 +41,7 @@ func sockets(next http.Handler, messageBytes int64) http.Handler {
 		}()
 		post := r.WithContext(ctx)
 		post.Method, post.Header, post.Body, post.ContentLength = http.MethodPost, headerOf(r), body, -1
-		next.ServeHTTP(&socketWriter{conn: conn, header: http.Header{}}, post)
+		next.ServeHTTP(&socketWriter{conn: conn, header: http.Header{}, cancel: cancel}, post)
 	})
 }
 
@@ -76,6 +76,7 @@ func copyMessages(to io.Writer, conn *websocket.Conn) {
 type socketWriter struct {
 	conn   *websocket.Conn
 	header http.Header
+	cancel context.CancelFunc
 }
 
 // Write implements http.ResponseWriter.
@@ -84,7 +85,7 @@ func (w *socketWriter) Write(text []byte) (int, error) {
 		return len(text), nil
 	}
 	if err := w.conn.WriteMessage(websocket.TextMessage, text); err != nil {
-		return 0, err
+		w.cancel() // the client has left, for which the handler would log an error
 	}
 	return len(text), nil
 }
