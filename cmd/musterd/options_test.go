@@ -117,7 +117,7 @@ hint: do not pass --proxy`},
 		"file: not YAML":          {file: "name: [", want: `error: read --config-file FILE: yaml: line 1: did not find expected node content`},
 		"file: a list":            {file: "- name", want: `error: FILE:1: expected a mapping of settings`},
 		"file: an alias in itself": {
-			file: "discovery-config: &a\n  client: *a\n", want: "error: FILE:2: an alias repeats settings of discovery-config; remove it",
+			file: "discovery-config: &a\n  client: *a\n", want: "error: FILE:2: an alias repeats settings of discovery-config\nhint: remove it",
 		},
 		"file: everything wrong at once": {file: "name: a\nnmae: b\nelection-timeout: soon\nclient-transport-security:\n  ca-fle: x\n  cert-file: {}\n", want: `error: FILE:2: unknown setting nmae
 hint: did you mean name?

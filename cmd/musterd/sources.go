@@ -139,7 +139,7 @@ func (f settingsFile) read(section string, mapping *yaml.Node, take func(key, va
 		return fmt.Errorf("%s:%d: expected a mapping of settings", f.path, mapping.Line)
 	}
 	if f.seen[visit{section, mapping}] {
-		return fmt.Errorf("%s:%d: an alias repeats settings of %s; remove it", f.path, line, section)
+		return hint.Add(fmt.Errorf("%s:%d: an alias repeats settings of %s", f.path, line, section), "remove it")
 	}
 	f.seen[visit{section, mapping}] = true
 	var errs []error

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -9,11 +10,17 @@ import (
 
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 
+	"muster/kvserver/hint"
 	"muster/kvserver/internal/base/budget"
 )
 
 // jsonOverhead is how many times the largest gRPC message a request may have as JSON. Base64 needs four thirds.
 const jsonOverhead = 4
+
+// tooMuch has the fix in its text, because the client gets nothing else.
+func tooMuch(subject string, limit int64, fix string) error {
+	return errors.New(hint.Line(hint.Add(fmt.Errorf("musterd: %s more than %d bytes of JSON", subject, limit), "%s", fix)))
+}
 
 // limitedJSON refuses a request as soon as it has too many bytes. A stream can have any number of requests.
 type limitedJSON struct {
@@ -32,7 +39,7 @@ func (m limitedJSON) NewDecoder(body io.Reader) runtime.Decoder {
 		limited.N = m.bytes
 		err := decoder.Decode(into)
 		if err != nil && limited.N == 0 {
-			return fmt.Errorf("musterd: the request has more than %d bytes of JSON; send less, or raise --max-request-bytes", m.bytes)
+			return tooMuch("the request has", m.bytes, "send less, or raise --max-request-bytes")
 		}
 		return err
 	})
@@ -73,7 +80,7 @@ func (b *countedBody) Read(p []byte) (int, error) {
 		return n, err
 	}
 	if b.own += int64(n); b.all.Add(int64(n)) > b.limit && b.own > budget.Free {
-		return 0, fmt.Errorf("musterd: the open requests have more than %d bytes of JSON; send fewer at a time", b.limit)
+		return 0, tooMuch("the open requests have", b.limit, "send fewer at a time")
 	}
 	return n, err
 }
