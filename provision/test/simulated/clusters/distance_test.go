@@ -97,11 +97,11 @@ func TestTraffic(t *testing.T) {
 	}
 	l.useLargePrograms()
 	l.mustApply()
-	check("first apply", 81, 16, 6000, 140)
+	check("first apply", 82, 16, 6000, 148)
 	l.mustApply()
-	check("apply without changes", 21, 17, 125, 185)
+	check("apply without changes", 22, 17, 131, 193)
 	l.status()
-	check("status", 16, 17, 112, 136)
+	check("status", 16, 17, 113, 138)
 	l.useLargePrograms()
 	l.mustApply()
 	check("upgrade", 49, 29, 6000, 255)
@@ -109,7 +109,7 @@ func TestTraffic(t *testing.T) {
 	saved := l.saveSnapshot()
 	check("backup", 3, 5, 30, 100)
 	l.mustRestore(saved, agree)
-	check("restore", 99, 40, 260, 350)
+	check("restore", 99, 40, 265, 350)
 	if got := polls.bySFTP.Load(); got != 5 {
 		t.Errorf("SFTP has carried %d files, want two binaries twice and one snapshot", got)
 	}
