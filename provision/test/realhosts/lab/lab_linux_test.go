@@ -95,14 +95,14 @@ func plan(t *testing.T, h *hosts) {
 
 // trees describes every file of every host: its kind, mode, owner, size, when
 // its content and its inode changed, and a hash of all contents. Left out are
-// logs, what systemd and PAM keep of a login, and the data of a member. /var/tmp counts
-// only with its content, because a temporary upload changes its times.
+// logs, what systemd and PAM keep of a login, and the data of a member. /tmp and /var/tmp count
+// only with their content, because a temporary upload and its pipe change their times.
 func (h *hosts) trees() []string {
 	h.t.Helper()
 	const look = `cd / && list() {
 	find / /run -xdev \( -path /var/log -o -path /run/systemd -o -path /run/user -o -path /run/utmp -o -path /run/log -o -path /run/sudo -o -path /run/motd.dynamic -o -path '/var/lib/muster/*' \) -prune -o "$@"
 }
-list ! -path /run ! -path /var/tmp -printf '%p %y %m %u:%g %s %T@ %C@ %l\n' | sort
+list ! -path /run ! -path /tmp ! -path /var/tmp -printf '%p %y %m %u:%g %s %T@ %C@ %l\n' | sort
 list -type f -print0 | sort -z | xargs -0 cat | sha256sum`
 	var trees []string
 	for i := range h.names {
