@@ -79,7 +79,8 @@ func TestAPIServer(t *testing.T) {
 // for the one that makes the namespace, and try again (of 25 starts on a new store
 // each, 18 and 13 on etcd, 17 and 16 on musterd); the one that looks after the
 // addresses of services hears of its own service before it hears of the address.
-var apart = regexp.MustCompile(`"(Failed to ensure lease exists, will retry|Error while syncing ConfigMap)" err="namespaces \\"kube-system\\" not found"` +
+var apart = regexp.MustCompile(`"(Failed to ensure lease exists, will retry|Error while syncing ConfigMap)" ` +
+	`err="namespaces \\"kube-system\\" not found"` +
 	`|the ClusterIP .* for Service default/kubernetes is not allocated; repairing`)
 
 // What kube-apiserver makes up has another name each time.

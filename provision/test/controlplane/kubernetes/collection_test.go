@@ -46,7 +46,9 @@ func (m *machines) collectsImages(t *testing.T) {
 
 	// Without a manifest, muster-image.service does not import the image again.
 	m.mustOn(node, "mv /etc/kubernetes/manifests/etcd.yaml .")
-	prints("the containers of the member are removed", "ctr -n k8s.io containers ls", func(out string) bool { return !strings.Contains(out, "muster.local/etcd") })
+	prints("the containers of the member are removed", "ctr -n k8s.io containers ls", func(out string) bool {
+		return !strings.Contains(out, "muster.local/etcd")
+	})
 	collects()
 	collects() // so that the collection before has ended
 	if left := m.images(node); left != image {

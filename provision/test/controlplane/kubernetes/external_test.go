@@ -131,7 +131,8 @@ nodeRegistration: {name: localhost, criSocket: "unix:///run/containerd/container
 func (w *externalPage) comparesWithKubeadm() {
 	w.t.Helper()
 	manifests := w.t.TempDir()
-	cmd := exec.Command(filepath.Join(programs, "kubeadm"), "init", "phase", "control-plane", "apiserver", "--dry-run", "--config", initConfiguration(w.t, w.dir, w.renamed.Replace))
+	cmd := exec.Command(filepath.Join(programs, "kubeadm"), "init", "phase", "control-plane", "apiserver", "--dry-run",
+		"--config", initConfiguration(w.t, w.dir, w.renamed.Replace))
 	cmd.Env = append(os.Environ(), "KUBEADM_INIT_DRYRUN_DIR="+manifests)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		w.t.Fatalf("%v: %v\n%s", cmd.Args, err, out)
@@ -159,7 +160,8 @@ func preflight(t *testing.T, dir string, onMaster func(string) string) {
 	t.Helper()
 	file := initConfiguration(t, dir, func(text string) string { return kubernetesPath.ReplaceAllStringFunc(text, onMaster) })
 	check := func(ignored ...string) (failed []string) {
-		cmd := exec.Command(filepath.Join(programs, "kubeadm"), "init", "phase", "preflight", "--dry-run", "--config", file, "--ignore-preflight-errors="+strings.Join(ignored, ","))
+		cmd := exec.Command(filepath.Join(programs, "kubeadm"), "init", "phase", "preflight", "--dry-run", "--config",
+			file, "--ignore-preflight-errors="+strings.Join(ignored, ","))
 		cmd.Env = append(os.Environ(), "KUBEADM_INIT_DRYRUN_DIR="+dir)
 		out, err := cmd.CombinedOutput()
 		for _, m := range failedCheck.FindAllStringSubmatch(string(out), -1) {
@@ -252,7 +254,8 @@ func (w *externalPage) install() {
 func (w *externalPage) simulate(machines []string) {
 	w.t.Helper()
 	dir := filepath.Join(w.dir, "hosts")
-	start(w.t, exec.Command(filepath.Join(programs, "muster"), "practice", "--dir", dir, "--hosts", strconv.Itoa(len(machines))), filepath.Join(w.dir, "practice.log"), syscall.SIGINT)
+	start(w.t, exec.Command(filepath.Join(programs, "muster"), "practice", "--dir", dir, "--hosts", strconv.Itoa(len(machines))),
+		filepath.Join(w.dir, "practice.log"), syscall.SIGINT)
 	file := filepath.Join(dir, "inventory.yaml")
 	eventually(w.t, time.Minute, "the inventory of the simulated hosts", func() error {
 		_, err := os.Stat(file)
@@ -352,7 +355,8 @@ func newShell(t *testing.T, dir string) *shell {
 	t.Helper()
 	cmd := exec.Command("sh")
 	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "PATH="+programs+":"+os.Getenv("PATH"), "HOME="+dir, "KUBECONFIG="+filepath.Join(dir, "kubeconfig"), "SSH_AUTH_SOCK=")
+	cmd.Env = append(os.Environ(), "PATH="+programs+":"+os.Getenv("PATH"), "HOME="+dir,
+		"KUBECONFIG="+filepath.Join(dir, "kubeconfig"), "SSH_AUTH_SOCK=")
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)

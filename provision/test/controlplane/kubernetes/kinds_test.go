@@ -25,7 +25,8 @@ const namespace = "muster"
 
 func (a *apiserver) makeNamespace(t *testing.T, name string) {
 	t.Helper()
-	_, err := a.clients.CoreV1().Namespaces().Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{})
+	_, err := a.clients.CoreV1().Namespaces().Create(t.Context(),
+		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{})
 	if err != nil && !apierrors.IsAlreadyExists(err) {
 		t.Fatal(err)
 	}
@@ -95,7 +96,9 @@ func everyKind(t *testing.T, a *apiserver) {
 }
 
 // lifeOf takes one object through its life.
-func (a *apiserver) lifeOf(ctx context.Context, gvr schema.GroupVersionResource, resource metav1.APIResource, namespace string, data storageSample) error {
+func (a *apiserver) lifeOf(
+	ctx context.Context, gvr schema.GroupVersionResource, resource metav1.APIResource, namespace string, data storageSample,
+) error {
 	for _, needed := range data.Prerequisites {
 		object, client, err := a.object(needed.GvrData, namespace, needed.Stub, served(a, needed.GvrData))
 		if err != nil {
@@ -120,7 +123,8 @@ func (a *apiserver) lifeOf(ctx context.Context, gvr schema.GroupVersionResource,
 		return fmt.Errorf("get: %w", err)
 	}
 	if slices.Contains(resource.Verbs, "patch") {
-		changed, err := client.Patch(ctx, made.GetName(), types.MergePatchType, []byte(`{"metadata":{"labels":{"changed":"yes"}}}`), metav1.PatchOptions{})
+		changed, err := client.Patch(ctx, made.GetName(), types.MergePatchType,
+			[]byte(`{"metadata":{"labels":{"changed":"yes"}}}`), metav1.PatchOptions{})
 		if err != nil {
 			return fmt.Errorf("patch: %w", err)
 		}
@@ -154,7 +158,9 @@ func served(a *apiserver, gvr schema.GroupVersionResource) metav1.APIResource {
 	return metav1.APIResource{}
 }
 
-func (a *apiserver) object(gvr schema.GroupVersionResource, namespace, stub string, resource metav1.APIResource) (*unstructured.Unstructured, dynamic.ResourceInterface, error) {
+func (a *apiserver) object(
+	gvr schema.GroupVersionResource, namespace, stub string, resource metav1.APIResource,
+) (*unstructured.Unstructured, dynamic.ResourceInterface, error) {
 	object := &unstructured.Unstructured{}
 	if err := json.Unmarshal([]byte(stub), &object.Object); err != nil {
 		return nil, nil, err
@@ -178,11 +184,14 @@ func customResources(t *testing.T, a *apiserver) {
 			Names: apiextensionsv1.CustomResourceDefinitionNames{Plural: "members", Singular: "member", Kind: "Member", ListKind: "MemberList"},
 			Versions: []apiextensionsv1.CustomResourceDefinitionVersion{{
 				Name: "v1", Served: true, Storage: true,
-				Schema: &apiextensionsv1.CustomResourceValidation{OpenAPIV3Schema: &apiextensionsv1.JSONSchemaProps{Type: "object", XPreserveUnknownFields: &preserve}},
+				Schema: &apiextensionsv1.CustomResourceValidation{
+					OpenAPIV3Schema: &apiextensionsv1.JSONSchemaProps{Type: "object", XPreserveUnknownFields: &preserve},
+				},
 			}},
 		},
 	}
-	if _, err := a.extensions.ApiextensionsV1().CustomResourceDefinitions().Create(t.Context(), definition, metav1.CreateOptions{}); err != nil {
+	if _, err := a.extensions.ApiextensionsV1().CustomResourceDefinitions().Create(t.Context(),
+		definition, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	client := a.dynamic.Resource(schema.GroupVersionResource{Group: "muster.example", Version: "v1", Resource: "members"})

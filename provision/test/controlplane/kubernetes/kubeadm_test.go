@@ -71,18 +71,21 @@ func (m *machines) startKubelet(page *manual.Page) {
 	m.write("kubeadm.yaml", m.kubeadmConfig(page, 0), 0o600)
 	m.types(time.Minute, "ssh controlplane 'cat >kubeadm.yaml' <kubeadm.yaml")
 	m.mustOn("controlplane", `set -e
-		for phase in "certs ca" "certs front-proxy-ca" "certs sa" "certs apiserver" "certs apiserver-kubelet-client" "certs front-proxy-client" "kubeconfig all" "kubelet-start"; do
+		for phase in "certs ca" "certs front-proxy-ca" "certs sa" "certs apiserver" \
+			"certs apiserver-kubelet-client" "certs front-proxy-client" "kubeconfig all" "kubelet-start"; do
 			kubeadm init phase $phase --config kubeadm.yaml
 		done`)
 }
 
 // manifestChanges is a diff of kubeadm's manifest and muster's. muster's startup probe lets a member
 // load a large store.
-var manifestChanges = regexp.MustCompile(`^--- .*\n\+\+\+ .*\n@@ \S+ \S+ @@\n-    image: registry\.k8s\.io/etcd:\S+\n\+    image: muster\.local/etcd:\S+\n` +
+var manifestChanges = regexp.MustCompile(`^--- .*\n\+\+\+ .*\n@@ \S+ \S+ @@\n-    image: registry\.k8s\.io/etcd:\S+\n` +
+	`\+    image: muster\.local/etcd:\S+\n` +
 	`@@ \S+ \S+ @@\n-      failureThreshold: 24\n\+      failureThreshold: 360\n$`)
 
 // withoutGuard prints muster's manifest without the volume of the start guard.
-const withoutGuard = `sed -e '\|mountPath: /etc/muster/member-data|,+2d' -e '/# No container is created/,+4d' /etc/kubernetes/manifests/etcd.yaml`
+const withoutGuard = `sed -e '\|mountPath: /etc/muster/member-data|,+2d' ` +
+	`-e '/# No container is created/,+4d' /etc/kubernetes/manifests/etcd.yaml`
 
 // compareManifests: the image, the startup probe and the start guard are all that differs.
 func (m *machines) compareManifests() {

@@ -105,11 +105,15 @@ func (p patientLeases) Get(ctx context.Context, name string, options metav1.GetO
 	return p.LeaseInterface.Get(context.WithoutCancel(ctx), name, options)
 }
 
-func (p patientLeases) Create(ctx context.Context, lease *coordinationv1.Lease, options metav1.CreateOptions) (*coordinationv1.Lease, error) {
+func (p patientLeases) Create(
+	ctx context.Context, lease *coordinationv1.Lease, options metav1.CreateOptions,
+) (*coordinationv1.Lease, error) {
 	return p.LeaseInterface.Create(context.WithoutCancel(ctx), lease, options)
 }
 
-func (p patientLeases) Update(ctx context.Context, lease *coordinationv1.Lease, options metav1.UpdateOptions) (*coordinationv1.Lease, error) {
+func (p patientLeases) Update(
+	ctx context.Context, lease *coordinationv1.Lease, options metav1.UpdateOptions,
+) (*coordinationv1.Lease, error) {
 	return p.LeaseInterface.Update(context.WithoutCancel(ctx), lease, options)
 }
 

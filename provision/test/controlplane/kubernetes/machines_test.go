@@ -85,7 +85,8 @@ func startMachines(t *testing.T, kind runtimeKind, n int) *machines {
 	if err != nil {
 		t.Fatal(err)
 	}
-	config := fmt.Sprintf("User root\nIdentityFile %[1]s/.ssh/id_ed25519\nUserKnownHostsFile %[1]s/.ssh/known_hosts\nBatchMode yes\nConnectTimeout 5\n", w.Dir)
+	config := fmt.Sprintf("User root\nIdentityFile %[1]s/.ssh/id_ed25519\nUserKnownHostsFile %[1]s/.ssh/known_hosts\nBatchMode "+
+		"yes\nConnectTimeout 5\n", w.Dir)
 	for i := range n {
 		name := strings.TrimSuffix("controlplane-"+strconv.Itoa(i), "-0")
 		h := w.NewHost(*rootfs, name, 10+i)
@@ -211,6 +212,8 @@ func (m *machines) mustOn(name, script string) string {
 
 // explain logs what a machine says when pods do not come.
 func (m *machines) explain(name string) {
-	out, err := m.on(name, "journalctl -u kubelet -u crio --no-pager -o cat | grep -vE 'connection refused|not registered yet|failed to get node info|Attempting to register' | tail -n 80; ps -eo pid,ppid,stat,comm; for log in /var/log/pods/*/*/*.log; do echo \"== $log\"; tail -n 10 \"$log\"; done")
+	out, err := m.on(name, "journalctl -u kubelet -u crio --no-pager -o cat | grep -vE 'connection refused|not registered yet|failed to "+
+		"get node info|Attempting to register' | tail -n 80; ps -eo pid,ppid,stat,comm; for log in /var/log/pods/*/*/*.log; do echo \"== "+
+		"$log\"; tail -n 10 \"$log\"; done")
 	m.t.Logf("%s: %v\n%s", name, err, out)
 }

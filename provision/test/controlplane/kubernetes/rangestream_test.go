@@ -47,7 +47,8 @@ func listsByRangeStream(t *testing.T, a *apiserver) {
 	sent, served := streams()
 	t.Logf("%s has served %g calls of RangeStream", a.store.name, served)
 	if len(list.Items) != objects || sent <= sentBefore || served <= servedBefore {
-		t.Errorf("%d of %d events were listed; the kube-apiserver counts %g successful streams for that, the store %g", len(list.Items), objects, sent-sentBefore, served-servedBefore)
+		t.Errorf("%d of %d events were listed; the kube-apiserver counts %g successful streams for that, the store %g",
+			len(list.Items), objects, sent-sentBefore, served-servedBefore)
 	}
 	if err := events.DeleteCollection(t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{}); err != nil {
 		t.Fatal(err)

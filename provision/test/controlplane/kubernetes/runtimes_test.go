@@ -59,7 +59,8 @@ ssh %[1]s '
 		m.t.Errorf("the images are %q, were %q", after, image)
 	}
 
-	const etcdctl = "etcdctl --endpoints https://127.0.0.1:2379 --cacert /etc/kubernetes/pki/etcd/ca.crt --cert /etc/kubernetes/pki/etcd/healthcheck-client.crt --key /etc/kubernetes/pki/etcd/healthcheck-client.key "
+	const etcdctl = "etcdctl --endpoints https://127.0.0.1:2379 --cacert /etc/kubernetes/pki/etcd/ca.crt --cert " +
+		"/etc/kubernetes/pki/etcd/healthcheck-client.crt --key /etc/kubernetes/pki/etcd/healthcheck-client.key "
 	m.mustOn(node, etcdctl+"put saved here")
 	m.types(2*time.Minute, "muster backup saved.db")
 	m.mustOn(node, "systemctl stop kubelet && pkill -9 -x etcd && rm -rf /var/lib/etcd && systemctl start kubelet")

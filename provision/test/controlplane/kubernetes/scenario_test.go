@@ -121,7 +121,8 @@ func encryptionAtRest(t *testing.T, a *apiserver) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got.Count != 1 || !bytes.HasPrefix(got.Kvs[0].Value, []byte("k8s:enc:aescbc:v1:test:")) || bytes.Contains(got.Kvs[0].Value, []byte("not to be seen")) {
+	if got.Count != 1 || !bytes.HasPrefix(got.Kvs[0].Value, []byte("k8s:enc:aescbc:v1:test:")) ||
+		bytes.Contains(got.Kvs[0].Value, []byte("not to be seen")) {
 		t.Errorf("the store has %q", got.Kvs)
 	}
 	back, err := a.clients.CoreV1().Secrets(namespace).Get(t.Context(), "hidden", metav1.GetOptions{})
@@ -203,28 +204,6 @@ func watchAndResume(t *testing.T, a *apiserver) {
 			}
 		}
 	}
-	next := func(w watch.Interface, kind watch.EventType) *corev1.ConfigMap {
-		t.Helper()
-		for {
-			select {
-			case event, ok := <-w.ResultChan():
-				if !ok {
-					t.Fatal("the watch has ended")
-				}
-				if event.Type == watch.Error {
-					t.Fatalf("the watch fails: %v", apierrors.FromObject(event.Object))
-				}
-				if event.Type == kind {
-					return event.Object.(*corev1.ConfigMap)
-				}
-				if event.Type != watch.Bookmark {
-					t.Fatalf("%s of %v, want %s", event.Type, event.Object, kind)
-				}
-			case <-time.After(3 * time.Minute):
-				t.Fatalf("no %s", kind)
-			}
-		}
-	}
 	options := metav1.ListOptions{ResourceVersion: list.ResourceVersion, AllowWatchBookmarks: true}
 	w, err := maps.Watch(t.Context(), options)
 	if err != nil {
@@ -232,11 +211,11 @@ func watchAndResume(t *testing.T, a *apiserver) {
 	}
 	change(1, 50)
 	for i := 1; i <= 50; i++ {
-		if m := next(w, watch.Modified); m.Data["n"] != strconv.Itoa(i) {
+		if m := nextEvent(t, w, watch.Modified); m.Data["n"] != strconv.Itoa(i) {
 			t.Fatalf("change %s, want %d", m.Data["n"], i)
 		}
 	}
-	bookmark := next(w, watch.Bookmark)
+	bookmark := nextEvent(t, w, watch.Bookmark)
 	w.Stop()
 	change(51, 100)
 	options.ResourceVersion = bookmark.ResourceVersion
@@ -245,8 +224,31 @@ func watchAndResume(t *testing.T, a *apiserver) {
 	}
 	defer w.Stop()
 	for i := 51; i <= 100; i++ {
-		if m := next(w, watch.Modified); m.Data["n"] != strconv.Itoa(i) {
+		if m := nextEvent(t, w, watch.Modified); m.Data["n"] != strconv.Itoa(i) {
 			t.Fatalf("after the bookmark change %s, want %d", m.Data["n"], i)
+		}
+	}
+}
+
+func nextEvent(t *testing.T, w watch.Interface, kind watch.EventType) *corev1.ConfigMap {
+	t.Helper()
+	for {
+		select {
+		case event, ok := <-w.ResultChan():
+			if !ok {
+				t.Fatal("the watch has ended")
+			}
+			if event.Type == watch.Error {
+				t.Fatalf("the watch fails: %v", apierrors.FromObject(event.Object))
+			}
+			if event.Type == kind {
+				return event.Object.(*corev1.ConfigMap)
+			}
+			if event.Type != watch.Bookmark {
+				t.Fatalf("%s of %v, want %s", event.Type, event.Object, kind)
+			}
+		case <-time.After(3 * time.Minute):
+			t.Fatalf("no %s", kind)
 		}
 	}
 }
@@ -264,7 +266,8 @@ func compaction(t *testing.T, a *apiserver) {
 		t.Fatal(err)
 	}
 	eventually(t, 2*time.Minute, "the compaction", func() error {
-		if _, err := maps.Patch(t.Context(), "old", types.MergePatchType, []byte(fmt.Sprintf(`{"data":{"at":"%d"}}`, time.Now().UnixNano())), metav1.PatchOptions{}); err != nil {
+		if _, err := maps.Patch(t.Context(), "old", types.MergePatchType, []byte(fmt.Sprintf(`{"data":{"at":"%d"}}`, time.Now().UnixNano())),
+			metav1.PatchOptions{}); err != nil {
 			return err
 		}
 		_, err := a.store.client.Get(t.Context(), "/registry", clientv3.WithRev(revision))
@@ -280,7 +283,8 @@ func compaction(t *testing.T, a *apiserver) {
 	defer w.Stop()
 	select {
 	case event := <-w.ResultChan():
-		if event.Type != watch.Error || !apierrors.IsGone(apierrors.FromObject(event.Object)) && !apierrors.IsResourceExpired(apierrors.FromObject(event.Object)) {
+		if event.Type != watch.Error || !apierrors.IsGone(apierrors.FromObject(event.Object)) &&
+			!apierrors.IsResourceExpired(apierrors.FromObject(event.Object)) {
 			t.Errorf("a watch from version 1 begins with %s of %v", event.Type, event.Object)
 		}
 	case <-time.After(time.Minute):
@@ -300,7 +304,8 @@ func load(t *testing.T, a *apiserver) {
 	for i := range *nodes {
 		group.Go(func() error {
 			name := fmt.Sprintf("node-%04d", i)
-			if _, err := a.clients.CoreV1().Nodes().Create(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{}); err != nil {
+			if _, err := a.clients.CoreV1().Nodes().Create(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}},
+				metav1.CreateOptions{}); err != nil {
 				return err
 			}
 			lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: coordinationv1.LeaseSpec{HolderIdentity: &name}}
@@ -338,7 +343,9 @@ func load(t *testing.T, a *apiserver) {
 		group.Go(func() error {
 			pod := &corev1.Pod{
 				ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("pod-%05d", i)},
-				Spec:       corev1.PodSpec{NodeName: fmt.Sprintf("node-%04d", i%*nodes), Containers: []corev1.Container{{Name: "main", Image: "example.invalid/image"}}},
+				Spec: corev1.PodSpec{
+					NodeName: fmt.Sprintf("node-%04d", i%*nodes), Containers: []corev1.Container{{Name: "main", Image: "example.invalid/image"}},
+				},
 			}
 			return a.insist(ctx, func() error {
 				_, err := a.clients.CoreV1().Pods("load").Create(ctx, pod, metav1.CreateOptions{})
@@ -382,7 +389,8 @@ func (a *apiserver) insist(ctx context.Context, do func() error) error {
 		if err == nil || ctx.Err() != nil || time.Now().After(deadline) {
 			return err
 		}
-		if !apierrors.IsInternalError(err) && !apierrors.IsTimeout(err) && !apierrors.IsServerTimeout(err) && !apierrors.IsServiceUnavailable(err) && !apierrors.IsTooManyRequests(err) {
+		if !apierrors.IsInternalError(err) && !apierrors.IsTimeout(err) && !apierrors.IsServerTimeout(err) &&
+			!apierrors.IsServiceUnavailable(err) && !apierrors.IsTooManyRequests(err) {
 			return err
 		}
 	}

@@ -28,8 +28,10 @@ import (
 )
 
 var (
-	simulated       = flag.Int("simulated-nodes", 0, "compare the stores under the load of this many nodes that kwok simulates, and of three times as many pods")
-	simulatedRounds = flag.Int("simulated-rounds", 6, "how often -simulated-nodes measures the stores, an even number so that each begins as often; it prints the medians")
+	simulated = flag.Int("simulated-nodes", 0,
+		"compare the stores under the load of this many nodes that kwok simulates, and of three times as many pods")
+	simulatedRounds = flag.Int("simulated-rounds", 6,
+		"how often -simulated-nodes measures the stores, an even number so that each begins as often; it prints the medians")
 )
 
 // kwokVersion is the release of the program that simulates nodes. It is built on its own, because its
@@ -78,13 +80,15 @@ func TestSimulatedNodes(t *testing.T) {
 	}
 	theirs, ours := medians(rounds["etcd"]), medians(rounds["musterd"])
 	var table strings.Builder
-	fmt.Fprintf(&table, "\n| %d nodes, %d pods | etcd | musterd | ratio | standard error | ratio of each round |\n| --- | ---: | ---: | ---: | ---: | --- |\n", *simulated, 3**simulated)
+	fmt.Fprintf(&table, "\n| %d nodes, %d pods | etcd | musterd | ratio | standard error | ratio of each round |\n| --- | ---: | ---: | "+
+		"---: | ---: | --- |\n", *simulated, 3**simulated)
 	for i, their := range theirs {
 		var ratios []float64
 		for round := range rounds["etcd"] {
 			ratios = append(ratios, ratio(rounds["etcd"][round][i], rounds["musterd"][round][i]))
 		}
-		fmt.Fprintf(&table, "| %s | %.1f | %.1f | %.2f | %.2f | %.2f |\n", their.name, their.value, ours[i].value, ratio(their, ours[i]), stat.StdErr(stat.StdDev(ratios, nil), float64(len(ratios))), ratios)
+		fmt.Fprintf(&table, "| %s | %.1f | %.1f | %.2f | %.2f | %.2f |\n", their.name, their.value, ours[i].value,
+			ratio(their, ours[i]), stat.StdErr(stat.StdDev(ratios, nil), float64(len(ratios))), ratios)
 	}
 	t.Log(table.String())
 	if ours[0].value < theirs[0].value {
@@ -130,7 +134,8 @@ func buildKwok(t *testing.T) (stages []string) {
 	if err := json.Unmarshal(out, &module); err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{"node/fast/node-initialize", "node/heartbeat-with-lease/node-heartbeat-with-lease", "pod/fast/pod-ready", "pod/fast/pod-complete", "pod/fast/pod-delete"} {
+	for _, name := range []string{"node/fast/node-initialize", "node/heartbeat-with-lease/node-heartbeat-with-lease",
+		"pod/fast/pod-ready", "pod/fast/pod-complete", "pod/fast/pod-delete"} {
 		stages = append(stages, "--config="+filepath.Join(module.Dir, "kustomize", "stage", name+".yaml"))
 	}
 	return stages
@@ -202,7 +207,8 @@ func startSimulation(t *testing.T, name string, stages []string) *simulation {
 	a.makeNamespace(t, "load")
 	a.makeNamespace(t, "kube-node-lease")
 	run := func(program string, args ...string) {
-		start(t, exec.Command(filepath.Join(programs, program), append(args, "--kubeconfig="+kubeconfig)...), s.path(program+".log"), syscall.SIGTERM)
+		start(t, exec.Command(filepath.Join(programs, program), append(args, "--kubeconfig="+kubeconfig)...),
+			s.path(program+".log"), syscall.SIGTERM)
 	}
 	// Otherwise a ReplicaSet that is a moment behind its own writes waits longer each time, up to many
 	// minutes, whatever the store does.
@@ -266,12 +272,13 @@ func (s *simulation) makeNodes(t *testing.T, first, end int) time.Duration {
 		if first >= end {
 			return nil
 		}
-		_, err := watchtools.Until(ctx, before.ResourceVersion, &cache.ListWatch{WatchFuncWithContext: nodes.Watch}, func(event watch.Event) (bool, error) {
-			if node, ok := event.Object.(*corev1.Node); ok {
-				note(node)
-			}
-			return len(ready) >= end, nil
-		})
+		_, err := watchtools.Until(ctx, before.ResourceVersion, &cache.ListWatch{WatchFuncWithContext: nodes.Watch},
+			func(event watch.Event) (bool, error) {
+				if node, ok := event.Object.(*corev1.Node); ok {
+					note(node)
+				}
+				return len(ready) >= end, nil
+			})
 		return err
 	})
 	if err := group.Wait(); err != nil {
@@ -358,7 +365,8 @@ func isReady(node *corev1.Node) bool {
 
 func (a *apiserver) createDeployments(ctx context.Context, part, pods int) error {
 	for first := 0; first < pods; first += podsPerDeployment {
-		replicas, labels := int32(min(podsPerDeployment, pods-first)), map[string]string{"app": fmt.Sprintf("app-%d-%d", part, first), "part": strconv.Itoa(part)}
+		replicas, labels := int32(min(podsPerDeployment, pods-first)),
+			map[string]string{"app": fmt.Sprintf("app-%d-%d", part, first), "part": strconv.Itoa(part)}
 		_, err := a.clients.AppsV1().Deployments("load").Create(ctx, &appsv1.Deployment{
 			ObjectMeta: metav1.ObjectMeta{Name: labels["app"]},
 			Spec: appsv1.DeploymentSpec{
@@ -379,7 +387,8 @@ func (a *apiserver) createDeployments(ctx context.Context, part, pods int) error
 // runningPods counts the pods and not what their Deployments report: after conflicting updates, a
 // controller can wait for minutes before it reports again, whatever the store does.
 func (a *apiserver) runningPods(ctx context.Context, part int) (running int, err error) {
-	pods, err := a.clients.CoreV1().Pods("load").List(ctx, metav1.ListOptions{ResourceVersion: "0", LabelSelector: fmt.Sprintf("part=%d", part)})
+	pods, err := a.clients.CoreV1().Pods("load").List(ctx,
+		metav1.ListOptions{ResourceVersion: "0", LabelSelector: fmt.Sprintf("part=%d", part)})
 	if err != nil {
 		return 0, err
 	}

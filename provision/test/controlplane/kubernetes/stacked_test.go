@@ -116,7 +116,8 @@ func (m *machines) checkPlan() {
 func (m *machines) checkFiles() {
 	m.t.Helper()
 	for _, name := range m.names {
-		out := m.mustOn(name, `stat -c '%a %U:%G %n' /etc/kubernetes/manifests/*.yaml /etc/kubernetes/pki/etcd/*.key /etc/kubernetes/pki/*.key /var/lib/etcd; ls /etc/systemd/system`)
+		out := m.mustOn(name, `stat -c '%a %U:%G %n' /etc/kubernetes/manifests/*.yaml /etc/kubernetes/pki/etcd/*.key `+
+			`/etc/kubernetes/pki/*.key /var/lib/etcd; ls /etc/systemd/system`)
 		for line := range strings.Lines(out) {
 			mode, file, isFile := strings.Cut(strings.TrimSpace(line), " root:root ")
 			switch {
@@ -132,7 +133,8 @@ func (m *machines) checkFiles() {
 // checkVersions verifies that the nodes run the kubelet and the containerd that the tests have built.
 func (m *machines) checkVersions() {
 	m.t.Helper()
-	out := m.mustOn(m.names[0], `kubectl get nodes -o jsonpath='{range .items[*].status.nodeInfo}{.kubeletVersion} {.containerRuntimeVersion}{"\n"}{end}'`)
+	out := m.mustOn(m.names[0],
+		`kubectl get nodes -o jsonpath='{range .items[*].status.nodeInfo}{.kubeletVersion} {.containerRuntimeVersion}{"\n"}{end}'`)
 	m.t.Logf("the nodes run:\n%s", out)
 	if strings.Count(out, kubernetesVersion+" "+containerdRelease) != len(m.names) {
 		m.t.Errorf("want %s and %s on every node", kubernetesVersion, containerdRelease)
@@ -143,7 +145,8 @@ func (m *machines) checkVersions() {
 func (m *machines) processEnds(t *testing.T) {
 	m = m.in(t)
 	restarts := func() (string, error) {
-		return m.on(m.names[0], "kubectl get pod -n kube-system etcd-"+m.names[0]+" -o jsonpath='{.status.containerStatuses[0].restartCount} {.status.containerStatuses[0].ready}'")
+		return m.on(m.names[0], "kubectl get pod -n kube-system etcd-"+m.names[0]+
+			" -o jsonpath='{.status.containerStatuses[0].restartCount} {.status.containerStatuses[0].ready}'")
 	}
 	if out := m.mustOn(m.names[0], "pkill -9 -x etcd"); out != "" {
 		t.Log(out)

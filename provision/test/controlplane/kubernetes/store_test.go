@@ -40,7 +40,8 @@ func startStore(t *testing.T, name string) *store {
 	s := &store{t: t, name: name, dir: t.TempDir()}
 	hosts := filepath.Join(s.dir, "hosts")
 	s.inventory = filepath.Join(hosts, "inventory.yaml")
-	start(t, exec.Command(filepath.Join(programs, "muster"), "practice", "--dir", hosts, "--hosts", "3"), filepath.Join(s.dir, "practice.log"), syscall.SIGINT)
+	start(t, exec.Command(filepath.Join(programs, "muster"), "practice", "--dir", hosts, "--hosts", "3"),
+		filepath.Join(s.dir, "practice.log"), syscall.SIGINT)
 	eventually(t, time.Minute, "the inventory of the simulated hosts", func() error {
 		_, err := os.Stat(s.inventory)
 		return err
@@ -79,7 +80,8 @@ func startStore(t *testing.T, name string) *store {
 func newClient(t *testing.T, pki string, endpoints []string) *clientv3.Client {
 	t.Helper()
 	tls, err := transport.TLSInfo{
-		CertFile: filepath.Join(pki, "apiserver-etcd-client.crt"), KeyFile: filepath.Join(pki, "apiserver-etcd-client.key"), TrustedCAFile: filepath.Join(pki, "ca.crt"),
+		CertFile: filepath.Join(pki, "apiserver-etcd-client.crt"), KeyFile: filepath.Join(pki, "apiserver-etcd-client.key"),
+		TrustedCAFile: filepath.Join(pki, "ca.crt"),
 	}.ClientConfig()
 	if err != nil {
 		t.Fatal(err)
@@ -112,7 +114,8 @@ func (s *store) muster(args ...string) string {
 // systemctl starts, stops or restarts the member of a host.
 func (s *store) systemctl(verb string, host int) error {
 	name := fmt.Sprintf("controller-%d", host)
-	out, err := exec.Command(filepath.Join(programs, "muster"), "-f", s.inventory, "exec", name, "--", "systemctl", verb, "musterd").CombinedOutput()
+	out, err := exec.Command(filepath.Join(programs, "muster"), "-f", s.inventory, "exec", name,
+		"--", "systemctl", verb, "musterd").CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("%s the member of %s: %w: %s", verb, name, err, out)
 	}

@@ -15,7 +15,8 @@ func (m *machines) startControllers() {
 	m.t.Helper()
 	for _, program := range controllers {
 		archive, inside := filepath.Join(m.t.TempDir(), program+".tar"), "usr/local/bin/"+program
-		if err := writeImage(archive, "registry.k8s.io/"+program+":"+kubernetesVersion, map[string]string{inside: filepath.Join(programs, program)}, "/"+inside); err != nil {
+		if err := writeImage(archive, "registry.k8s.io/"+program+":"+kubernetesVersion,
+			map[string]string{inside: filepath.Join(programs, program)}, "/"+inside); err != nil {
 			m.t.Fatal(err)
 		}
 		for _, name := range m.names {

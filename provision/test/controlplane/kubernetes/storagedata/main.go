@@ -14,7 +14,9 @@ import (
 func main() {
 	var samples []map[string]any
 	for resource, data := range etcd.GetEtcdStorageDataForNamespace(os.Args[1]) {
-		samples = append(samples, map[string]any{"Resource": resource, "Stub": data.Stub, "Key": data.ExpectedEtcdPath, "Prerequisites": data.Prerequisites})
+		samples = append(samples, map[string]any{
+			"Resource": resource, "Stub": data.Stub, "Key": data.ExpectedEtcdPath, "Prerequisites": data.Prerequisites,
+		})
 	}
 	if err := json.NewEncoder(os.Stdout).Encode(samples); err != nil {
 		panic(err)

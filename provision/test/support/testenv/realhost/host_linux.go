@@ -105,7 +105,8 @@ func (h *Host) Run(script string) (string, error) {
 	if name, _ := os.ReadFile("/proc/" + pid + "/comm"); string(name) != "systemd\n" {
 		return "", fmt.Errorf("systemd does not run on %s", h.Name)
 	}
-	return output([]string{"HOME=/root", "PATH=" + systemPath}, "", "nsenter", "--all", "--target", pid, "bash", "-euo", "pipefail", "-c", "cd\n"+script)
+	return output([]string{"HOME=/root", "PATH=" + systemPath}, "", "nsenter", "--all", "--target",
+		pid, "bash", "-euo", "pipefail", "-c", "cd\n"+script)
 }
 
 // Must is Run for a script whose failure ends the test.
