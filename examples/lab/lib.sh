@@ -1,4 +1,5 @@
 # Settings and functions shared by the scripts of this directory. Sourced by bash.
+# shellcheck shell=bash disable=SC2034 # those scripts use the variables
 
 # A second lab beside the first takes another name and another /24:
 #   MUSTER_LAB_NAME=other MUSTER_LAB_NET=10.78.0 examples/lab/up
