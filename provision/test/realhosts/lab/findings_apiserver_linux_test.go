@@ -14,7 +14,12 @@ var kubernetes = flag.String("lab.kubernetes", "", "directory with kube-apiserve
 
 // apiServerRows have a real kube-apiserver on the first host.
 func apiServerRows() []row {
-	return []row{{
+	return []row{{ // this one needs a cluster that Kubernetes has not used yet
+		code: "no-kubernetes-keys", by: "doctor", long: true,
+		cause: func(s *scene) { s.edit("$", "kubernetes: {apiservers: ["+s.address(0)+"]}\n"); s.run("muster apply") },
+		says:  "when the control plane runs, run muster apply",
+		fix:   func(s *scene, _ provision.Finding) { s.resetInventory(); s.startAPIServer(s.endpoints()); s.saveKeys() },
+	}, {
 		code: "apiserver-outdated", long: true,
 		cause: func(s *scene) { s.startAPIServer(s.endpoints(2)) },
 		says:  "in kube-apiserver.service on",
@@ -27,11 +32,6 @@ func apiServerRows() []row {
 		},
 		says: "read its log",
 		fix:  fixOnHost(0, "systemctl kill -s CONT kube-apiserver"),
-	}, {
-		code: "no-kubernetes-keys", by: "doctor", long: true,
-		cause: func(s *scene) { s.startAPIServer(s.endpoints()); s.edit("saveKeys: false, ", "") },
-		says:  "run muster apply",
-		fix:   runs("muster apply"),
 	}, {
 		code: "kubernetes-keys-differ", long: true,
 		cause: func(s *scene) {
@@ -97,7 +97,7 @@ func (s *scene) startAPIServer(endpoints string) {
 		s.row.Skip("needs -lab.kubernetes; run make test-findings")
 	}
 	s.edit("$", "kubernetes: {saveKeys: false, apiservers: ["+s.address(0)+"]}\n")
-	s.run("muster apply")
+	s.run("muster apply --allow-problems") // after an earlier row, Kubernetes is down until the start below
 	s.sh(`cp -u "$1/kube-apiserver" "$2"`, *kubernetes, s.machines[0].Path("/usr/bin"))
 	kubeapi.WriteKeys(s.t, s.machines[0].Path("/root"))
 	s.row.Cleanup(func() { s.root(stopAPIServer, 0); s.sh("rm -rf pki/kubernetes") })
