@@ -57,7 +57,7 @@ func (a *app) openMetricsPorts(ctx context.Context, clusters []*inventory.Cluste
 	return clusters, nil
 }
 
-const metricsExpose = "everybody who reaches that port can read the metrics and the health of the member, but no key or value"
+const metricsExpose = "that port has no authentication; it serves the metrics and the health of the member, but no key or value"
 
 func (a *app) offerMetricsAddresses(ctx context.Context, cluster *inventory.Cluster, yes bool) (wrote bool, err error) {
 	completed := inventories.WithMetricsAddresses(cluster)

@@ -48,7 +48,7 @@ func (b *Budget) HoldFor(ctx context.Context) *Hold {
 	return h
 }
 
-// PassOn gives the hold of a built response to its receiver. It returns false if there is none.
+// PassOn gives the hold of a built response to its receiver. It returns false for a hold without a receiver.
 func (h *Hold) PassOn() bool {
 	b, r := h.budget, h.receiver
 	if r == nil {
