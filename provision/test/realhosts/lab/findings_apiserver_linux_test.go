@@ -45,7 +45,8 @@ func apiServerRows() []row {
 			s.startAPIServer(s.endpoints())
 			s.forgetRenewals()
 			s.root("cd /var/run/kubernetes; openssl req -x509 -key apiserver.key -subj /CN=kube-apiserver -days 580 -out apiserver.crt", 0)
-			s.restartAPIServer(s.endpoints() + " --tls-cert-file=/var/run/kubernetes/apiserver.crt --tls-private-key-file=/var/run/kubernetes/apiserver.key")
+			s.restartAPIServer(s.endpoints() +
+				" --tls-cert-file=/var/run/kubernetes/apiserver.crt --tls-private-key-file=/var/run/kubernetes/apiserver.key")
 		},
 		says: "muster kubeadm upgrade",
 	}, {
@@ -126,7 +127,8 @@ func (s *scene) saveKeys() {
 }
 
 // stopAPIServer does not wait for the end of its watches.
-const stopAPIServer = "systemctl stop --no-block kube-apiserver; systemctl kill -s KILL kube-apiserver || true; systemctl stop kube-apiserver"
+const stopAPIServer = "systemctl stop --no-block kube-apiserver; systemctl kill -s KILL kube-apiserver || true; " +
+	"systemctl stop kube-apiserver"
 
 func (s *scene) restartAPIServer(endpoints string) {
 	flags := append(kubeapi.HostFlags(s.address(0), "/root"), "--etcd-servers="+endpoints)
