@@ -57,10 +57,8 @@ func (d *document) fillDefaults(c *Cluster) {
 	d.fillProtections(c)
 }
 
-// DefaultCompaction is how much history an etcd keeps. musterd needs no such time, because it compacts near the quota.
-const DefaultCompaction = "8h"
-
-// fillProtections turns on what keeps a cluster from losing data or refusing writes.
+// fillProtections turns on what keeps a cluster from losing data or refusing writes. The compaction of an etcd
+// depends on its hosts, so the package desired adds it.
 func (d *document) fillProtections(c *Cluster) {
 	fill(&c.LimitGrowth, new(true))
 	c.CompressLog = c.CompressLog || !d.given("compressLog")
@@ -68,9 +66,6 @@ func (d *document) fillProtections(c *Cluster) {
 		s := &c.Hosts[i].Server
 		s.fillSwitch(serverflag.LimitGrowth, *c.LimitGrowth)
 		s.fillSwitch("compress-raft-log", c.CompressLog)
-		if _, hasMode := s.Flags["auto-compaction-mode"]; s.Binary != "" && !hasMode { // it may count revisions
-			s.fillFlag(serverflag.Compaction, DefaultCompaction)
-		}
 	}
 
 	fill(&c.Backup, &Backup{})

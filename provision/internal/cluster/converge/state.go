@@ -69,6 +69,7 @@ type State struct {
 	unreadCallers      engine.Errors    // the machines with a kube-apiserver among them
 	// keepsRenewed leaves certificates as they are that kubeadm has renewed.
 	keepsRenewed bool
+	adopted      bool
 }
 
 // New prepares the hosts of a run. Until the certificates exist, their files have no content.
@@ -100,6 +101,8 @@ func (s *State) SetBootstraps(bootstraps map[string]desired.Bootstrap) error {
 // UpdateWant determines what each host should have.
 func (s *State) UpdateWant() error {
 	s.FindCopy()
+	recorded := func(h *engine.Host) bool { return h.Facts.Adoption.Installer != "" } // a host that joins later has no record
+	s.adopted = s.adopted || diagnosis.Verb(s.Operation) == diagnosis.Adopt || slices.ContainsFunc(s.Hosts, recorded)
 	for _, a := range s.APIServers {
 		a.Want = apiserver.Want(a, s.Bundle)
 	}
@@ -109,6 +112,7 @@ func (s *State) UpdateWant() error {
 // updateWant reads the facts of no other hosts, which may be changing.
 func (s surveyor) updateWant(hosts []*engine.Host, unguarded map[string]bool) error {
 	known := desired.Known{Bootstraps: s.bootstraps, Images: s.images, Unguarded: unguarded, Systems: map[string]desired.System{}}
+	known.Adopted = s.adopted
 	known.NoReadyz, known.ExperimentalFlags, known.Manifests = map[string]bool{}, map[string]bool{}, map[string]string{}
 	for _, h := range hosts {
 		known.Systems[h.Name] = h.Facts.System

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"muster/provision/inventory"
+	"muster/provision/inventory/serverflag"
 	"muster/templates"
 )
 
@@ -23,6 +24,20 @@ var renamedFlags = []renamedFlag{corruptionCheck, {
 	templates.Argument{Flag: "watch-progress-notify-interval", Value: "5s"},
 	templates.Argument{Flag: "experimental-watch-progress-notify-interval", Value: "5s"},
 }}
+
+// defaultCompaction is how much history an etcd keeps. musterd needs no such time, because it compacts near the quota.
+const defaultCompaction = "8h"
+
+// withCompaction gives an etcd the default compaction. An adopted one has clients that may read older revisions.
+func withCompaction(h inventory.Host, adopted bool) inventory.Host {
+	if _, hasMode := h.Server.Flags["auto-compaction-mode"]; h.Server.Binary == "" || adopted || hasMode { // a mode may count revisions
+		return h
+	}
+	flags := map[string]string{serverflag.Compaction: defaultCompaction}
+	maps.Copy(flags, h.Server.Flags)
+	h.Server.Flags = flags
+	return h
+}
 
 // withDefaults returns the flags of the inventory, and those of some defaults on which it is silent.
 func withDefaults(h inventory.Host, experimental bool, defaults ...renamedFlag) map[string]string {

@@ -80,6 +80,8 @@ type Known struct {
 	Unguarded map[string]bool
 	// Systems are those of the hosts, by name.
 	Systems map[string]System
+	// Adopted says that another installer has created the cluster.
+	Adopted bool
 }
 
 // Bootstrap is what a member is told about its cluster for the time when it
@@ -107,6 +109,7 @@ func Founding(cluster *inventory.Cluster) Bootstrap {
 func For(cluster *inventory.Cluster, bundle pki.Bundle, known Known) ([]Host, error) {
 	hosts := make([]Host, 0, len(cluster.Hosts))
 	for _, h := range cluster.Hosts {
+		h = withCompaction(h, known.Adopted)
 		bootstrap, ok := known.Bootstraps[h.Name]
 		if !ok {
 			bootstrap = Founding(cluster)

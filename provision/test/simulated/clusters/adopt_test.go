@@ -205,6 +205,9 @@ func TestAdoptInPlace(t *testing.T) {
 				t.Errorf("the CA is another one: %v", err)
 			}
 			a.mustRest()
+			if unit := a.sh(0, "cat /etc/systemd/system/musterd.service"); strings.Contains(unit, "compaction") {
+				t.Errorf("the etcd no longer keeps its history:\n%s", unit)
+			}
 
 			// A run that ended between the start and its record is gone on with.
 			record, process := a.hosts[0].Path("/etc/muster/adopted.json"), a.hosts[0].UnitState("musterd.service")["MainPID"]
