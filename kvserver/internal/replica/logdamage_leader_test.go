@@ -17,8 +17,7 @@ import (
 // The third member is down, so the cluster has a quorum only if the follower gets past the damage.
 func TestLeaderWithADamagedEntrySendsASnapshot(t *testing.T) {
 	t.Parallel()
-	// Each kind begins within a reach before the value of an entry, and ends in that value.
-	const reach = 80
+	// Each kind begins anywhere between the values of two entries, and ends in the second one.
 	for name, damage := range map[string]func(old []byte, random *rand.Rand) []byte{
 		"zeros":  func(old []byte, _ *rand.Rand) []byte { return make([]byte, len(old)) },
 		"erased": func(old []byte, _ *rand.Rand) []byte { return slices.Repeat([]byte{0xFF}, len(old)) },
@@ -44,7 +43,7 @@ func TestLeaderWithADamagedEntrySendsASnapshot(t *testing.T) {
 				t.Fatal(err)
 			}
 			value := bytes.Index(content, fmt.Appendf(nil, "needle %02d", 1+random.IntN(2*recentEntries)))
-			from := value - random.IntN(reach)
+			from := value - random.IntN(value-bytes.LastIndex(content[:value], []byte("needle")))
 			_, err = file.WriteAt(damage(content[from:value+1], random), int64(from))
 			if err = errors.Join(err, file.Close()); err != nil {
 				t.Fatal(err)

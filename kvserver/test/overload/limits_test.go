@@ -2,9 +2,14 @@ package overload
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -14,12 +19,17 @@ import (
 	"github.com/prometheus/procfs"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/encoding/gzip"
 
 	"muster/kvserver/test/support/processes"
 )
 
 func post(url, contentType, body string) error {
-	response, err := http.Post(url, contentType, strings.NewReader(body))
+	return outcome(http.Post(url, contentType, strings.NewReader(body)))
+}
+
+func outcome(response *http.Response, err error) error {
 	if err != nil {
 		return err
 	}
@@ -57,6 +67,68 @@ func sendOnSocket(url, message string) error {
 	return nil
 }
 
+func getWithHeader(url string, size int) error {
+	request, err := http.NewRequest(http.MethodGet, url+"/version", nil)
+	if err != nil {
+		return err
+	}
+	request.Header.Set("Padding", strings.Repeat("x", size))
+	request.Close = true
+	return outcome(http.DefaultClient.Do(request))
+}
+
+// holdJSON keeps requests of 7 MiB open. If it may, it ends them when all are sent.
+func holdJSON(url string, requests int, end bool) error {
+	results, text := make(chan error, requests), strings.TrimSuffix(padded(`{"key":"aw=="`, 7<<20), "}")
+	var bodies []*io.PipeWriter
+	for range requests {
+		body, w := io.Pipe()
+		defer w.Close()
+		request, err := http.NewRequest(http.MethodPost, url+"/v3/kv/put", body)
+		if err != nil {
+			return err
+		}
+		request.Close = true // otherwise net/http waits for the rest of a refused request
+		go func() { results <- outcome((&http.Client{Timeout: 20 * time.Second}).Do(request)) }()
+		if _, err := io.WriteString(w, text); err != nil {
+			return <-results
+		}
+		bodies = append(bodies, w)
+	}
+	if !end {
+		return <-results
+	}
+	var failed error
+	for _, w := range bodies {
+		failed = errors.Join(failed, errorOf(io.WriteString(w, "}")), w.Close(), <-results)
+	}
+	return failed
+}
+
+// besideSilent sends a request after some connections that send nothing. If it may have to wait, they are closed.
+func besideSilent(url string, connections int, waits bool) error {
+	var silent []net.Conn
+	closeAll := func() {
+		for _, conn := range silent {
+			_ = conn.Close()
+		}
+	}
+	defer closeAll()
+	for range connections {
+		conn, err := net.Dial("tcp", strings.TrimPrefix(url, "http://"))
+		if err != nil {
+			return err
+		}
+		silent = append(silent, conn)
+	}
+	result := make(chan error)
+	go func() { result <- getWithHeader(url, 1) }()
+	if waits {
+		closeAll()
+	}
+	return <-result
+}
+
 // nestedTxn returns a transaction with so many compares in all, in three levels.
 func nestedTxn(compares int, rangeEnd string) *pb.TxnRequest {
 	var ops []*pb.RequestOp
@@ -79,13 +151,16 @@ func writing(txn *pb.TxnRequest) *pb.TxnRequest {
 	return txn
 }
 
-// limit is a row of the table in docs/musterd.md. Sending the first number works, and the second is refused with a text.
+// limit is a row of the table in docs/musterd.md. Sending the first number works, and the second is refused with a text,
+// or works after a wait.
 type limit struct {
 	name         string
 	below, above int
 	says         string
 	send         func(n int) error
 }
+
+const waits = "it waits"
 
 func limitsOf(ctx context.Context, url string, kv pb.KVClient) []limit {
 	const request, asJSON = 1536 << 10, 8 << 20
@@ -105,6 +180,41 @@ func limitsOf(ctx context.Context, url string, kv pb.KVClient) []limit {
 		}},
 		{"all operations", 8192, 8193, "the limit is 8192", func(n int) error { return txn(writing(nestedTxn(n, ""))) }},
 		{"operations on ranges", 1024, 1025, "the limit is 1024", func(n int) error { return txn(writing(nestedTxn(n, "none0"))) }},
+		{"open gRPC requests", 8192, 8193, "more than 128 MiB", func(n int) error {
+			return sendFrames(url, pb.KV_Put_FullMethodName, n, halfSent(1))
+		}},
+		{"half-sent messages of watches", 256, 260, "ENHANCE_YOUR_CALM", func(n int) error {
+			return sendFrames(url, pb.Watch_Watch_FullMethodName, n, halfSent(32))
+		}},
+		{"open JSON requests", 9, 10, "the open requests have", func(n int) error { return holdJSON(url, n, n == 9) }},
+		{"canceled requests", 1000, 5000, waits, func(n int) error { return sendFrames(url, pb.KV_Put_FullMethodName, n, canceledPut) }},
+		{"headers", 1<<20 - 1000, 1<<20 + 5000, "431", func(n int) error { return getWithHeader(url, n) }},
+		{"silent connections", 1000, 1100, waits, func(n int) error { return besideSilent(url, n, n > 1024) }},
+	}
+}
+
+func inventoryLimits(t *testing.T) []limit {
+	t.Helper()
+	muster, file := processes.Muster(t), filepath.Join(t.TempDir(), "muster.yaml")
+	const smallest = "cluster: prod\ncontrollers: [192.0.2.10]\n"
+	validate := func(more string) error {
+		if err := os.WriteFile(file, []byte(smallest+more), 0o600); err != nil {
+			return err
+		}
+		command := exec.CommandContext(t.Context(), muster, "validate", "-f", file)
+		output, err := command.CombinedOutput()
+		if took := command.ProcessState.UserTime(); err != nil && took > time.Second {
+			return fmt.Errorf("the refusal has taken %v of processor time", took)
+		} else if err != nil {
+			return errors.New(string(output))
+		}
+		return nil
+	}
+	return []limit{
+		{"an inventory", 1 << 20, 1<<20 + 1, "larger than 1024 KiB", func(n int) error { return validate(strings.Repeat("#", n-len(smallest))) }},
+		{"levels of an inventory", 4, 5000, "nested", func(n int) error {
+			return validate("ssh: " + strings.Repeat("{bastion: ", n) + "{address: 192.0.2.1}" + strings.Repeat(", address: 192.0.2.1}", n-1) + "}")
+		}},
 	}
 }
 
@@ -124,9 +234,13 @@ func TestLimits(t *testing.T) {
 	if *measure {
 		binary = inCgroup(t, binary, 1<<30)
 	}
-	m := processes.StartCluster(t, binary, 1, "--enable-v2").Members[0]
+	m := processes.StartCluster(t, binary, 1, "--enable-v2", "--quota-backend-bytes=8000000000").Members[0]
+	var ofInventories []limit
+	if *measure {
+		ofInventories = inventoryLimits(t)
+	}
 	must(t, underLoad(t, m, 1, func(kv pb.KVClient) error {
-		for _, l := range limitsOf(t.Context(), m.ClientURL, kv) {
+		for _, l := range append(limitsOf(t.Context(), m.ClientURL, kv), ofInventories...) {
 			if err := l.send(l.below); err != nil {
 				t.Errorf("%s with %d: %v", l.name, l.below, err)
 			}
@@ -134,7 +248,7 @@ func TestLimits(t *testing.T) {
 			if *measure {
 				before = processorTime(t, m)
 			}
-			if err := l.send(l.above); err == nil || !strings.Contains(err.Error(), l.says) {
+			if err := l.send(l.above); (err == nil) != (l.says == waits) || err != nil && !strings.Contains(err.Error(), l.says) {
 				t.Errorf("%s with %d: %v", l.name, l.above, err)
 			}
 			if *measure && processorTime(t, m)-before > time.Second {
@@ -144,11 +258,16 @@ func TestLimits(t *testing.T) {
 		if !*measure {
 			return errorOf(kv.Txn(t.Context(), nestedTxn(64_000, "none0"))) // it does not write, so it has no such limit
 		}
-		var puts errgroup.Group
-		value := make([]byte, 1_400_000)
-		for range 1000 {
-			puts.Go(func() error { return errorOf(kv.Put(t.Context(), &pb.PutRequest{Key: []byte("k"), Value: value})) })
-		}
-		return puts.Wait()
+		return errors.Join(putAtOnce(t.Context(), kv), putAtOnce(t.Context(), kv, grpc.UseCompressor(gzip.Name)))
 	}))
+}
+
+// putAtOnce sends more than a member has memory. The requests must wait, and none is refused.
+func putAtOnce(ctx context.Context, kv pb.KVClient, options ...grpc.CallOption) error {
+	var puts errgroup.Group
+	value := make([]byte, 1_400_000)
+	for range 1000 {
+		puts.Go(func() error { return errorOf(kv.Put(ctx, &pb.PutRequest{Key: []byte("k"), Value: value}, options...)) })
+	}
+	return puts.Wait()
 }

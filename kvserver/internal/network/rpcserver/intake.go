@@ -15,14 +15,14 @@ const (
 	// A connection may send large requests of maxAdmitted bytes at a time, and all connections of maxAdmittedInAll.
 	// Each may always send one.
 	maxAdmitted, maxAdmittedInAll = 32 << 20, 128 << 20
-	// maxReceived bounds what a connection has sent for its open unary requests.
+	// maxReceived bounds what a connection has sent for its open requests.
 	maxReceived = 128 << 20
 )
 
 var errTooManyRequests = status.Errorf(codes.ResourceExhausted,
 	"musterd: the open requests of this connection have more than %d MiB; send fewer at a time", maxReceived>>20)
 
-// intake is the account of the unary requests of a connection, from their first byte to the end of their response.
+// intake is the account of the requests of a connection, from their first byte to the end of their response.
 // The lock of the connection protects it.
 //
 // A large request is admitted as a whole, and then gets the window for all its bytes. The window of the connection
@@ -50,7 +50,8 @@ func (s *stream) count(bytes, size int) error {
 		return nil
 	}
 	isAdmitted := s.portion.size > 0 && s.portion.place == nil
-	if in.received+bytes > maxReceived && !isAdmitted {
+	isSmallMessage := s.head.stream != nil && s.portion.received+bytes <= narrowWindow // a refusal would end all watches of the stream
+	if in.received+bytes > maxReceived && !isAdmitted && !isSmallMessage {
 		return errTooManyRequests
 	}
 	in.received, s.portion.received = in.received+bytes, s.portion.received+bytes
@@ -59,6 +60,30 @@ func (s *stream) count(bytes, size int) error {
 		s.conn.admit()
 	}
 	return nil
+}
+
+// awaitAdmission lets a compressed request wait like the largest one, which a few kilobytes can become. Other methods
+// than the frequent ones must not wait: requests for a lock would keep out the one that releases it.
+func (s *stream) awaitAdmission() {
+	c := s.conn
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !s.ended {
+		s.portion.size, s.portion.place = c.server.config.MaxMessage, c.intake.waiting.PushBack(s)
+		c.admit()
+	}
+	for s.portion.place != nil {
+		s.written.Wait()
+	}
+}
+
+// taken returns the bytes of a message that the method of a stream has read.
+func (s *stream) taken(bytes int) {
+	s.conn.mu.Lock()
+	defer s.conn.mu.Unlock()
+	if !s.ended {
+		s.conn.intake.received, s.portion.received = s.conn.intake.received-bytes, s.portion.received-bytes
+	}
 }
 
 // leave returns the portion of a stream that has ended. The lock is held.
@@ -91,7 +116,9 @@ func (c *conn) admit() {
 		in.waiting.Remove(s.portion.place)
 		s.portion.place, in.admitted = nil, in.admitted+size
 		in.inAll.Add(int64(size))
-		if !s.complete {
+		if s.body != nil {
+			s.written.Broadcast()
+		} else if !s.complete {
 			s.left.Add(int64(size))
 			c.output.windowUpdate(s.id, uint32(size))
 			c.flushLater()

@@ -16,6 +16,9 @@ func (s *stream) passOn() {
 	c := s.conn
 	w := &responseWriter{stream: s, header: http.Header{}}
 	defer s.call.end(context.Canceled)
+	if s.head.unpacks {
+		s.awaitAdmission()
+	}
 	ctx := context.WithValue(s, http.LocalAddrContextKey, c.raw.LocalAddr())
 	if request, err := s.request(ctx); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)

@@ -89,8 +89,9 @@ func (s *stream) receive(data []byte, size int) error {
 		return http2.StreamError{StreamID: s.id, Code: http2.ErrCodeFlowControl}
 	}
 	if s.body != nil {
-		// grpc-go collects a whole message, whatever the window is. Only a stream sends more than one.
-		if s.head.stream == nil && s.received <= int64(s.conn.server.config.MaxMessage) && s.count(len(data), 0) != nil {
+		// A reader collects a whole message, whatever the window is. grpc-go does not tell when it has taken one, so
+		// only its first one counts.
+		if (s.head.stream != nil || s.received <= int64(s.conn.server.config.MaxMessage)) && s.count(len(data), 0) != nil {
 			return http2.StreamError{StreamID: s.id, Code: http2.ErrCodeEnhanceYourCalm}
 		}
 		s.body.add(data, size)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"math"
+	"slices"
 
 	"golang.org/x/net/http2"
 	"google.golang.org/grpc"
@@ -220,19 +221,22 @@ func (s *serverStream) read(m any) error {
 		return err
 	}
 	data := newBuffer()
-	if cap(data) < size {
-		data = make([]byte, 0, size)
+	defer func() { recycle(data) }()
+	for len(data) < size { // the memory follows the bytes that have come, not those that were announced
+		had, step := len(data), min(size-len(data), max(len(data), frameSize))
+		data = slices.Grow(data, step)[:had+step]
+		switch _, err := io.ReadFull(s.body, data[had:]); {
+		case errors.Is(err, io.EOF):
+			return ended(io.ErrUnexpectedEOF)
+		case err != nil:
+			return ended(err)
+		}
 	}
-	defer recycle(data)
-	switch _, err := io.ReadFull(s.body, data[:size]); {
-	case errors.Is(err, io.EOF):
-		return ended(io.ErrUnexpectedEOF)
-	case err != nil:
-		return ended(err)
-	case !plain:
+	s.taken(prefixSize + size)
+	if !plain {
 		return status.Error(codes.Internal, "grpc: compressed flag set with identity or empty encoding")
 	}
-	return s.conn.decode(data[:size], m)
+	return s.conn.decode(data, m)
 }
 
 // ended returns the error for the end of the body.

@@ -20,6 +20,14 @@ func Musterd(t testing.TB, tags ...string) string {
 	return output
 }
 
+// Muster returns the path of muster.
+func Muster(t testing.TB) string {
+	t.Helper()
+	output := cached(t, "muster")
+	build(t, "", output, "muster/cmd/muster")
+	return output
+}
+
 // Etcd returns the path of etcd in the version of go.mod.
 func Etcd(t testing.TB) string {
 	t.Helper()
