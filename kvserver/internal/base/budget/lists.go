@@ -5,7 +5,6 @@ import (
 	"runtime/debug"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/protobuf/proto"
 
 	"muster/kvserver/hint"
 )
@@ -29,7 +28,11 @@ type Lists struct {
 
 // Add returns ErrLists above the limit.
 func (l *Lists) Add(list *pb.RangeResponse) error {
-	size := int64(proto.Size(list))
+	const numbers = 16 // bytes, about; the exact size takes as long as the encoding
+	size := int64(0)
+	for _, kv := range list.GetKvs() {
+		size += int64(len(kv.GetKey()) + len(kv.GetValue()) + numbers)
+	}
 	l.total, l.largest = l.total+size, max(l.largest, size)
 	return l.Err()
 }

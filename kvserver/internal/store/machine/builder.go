@@ -113,7 +113,7 @@ func (b *Builder) Finish(compacted int64) error {
 // lease that does not exist is ignored.
 func (b *Builder) attach(loader *mvcc.Loader) error {
 	var known []int64
-	if err := (leaseTable{b.store.DB()}).each(func(l Lease) error {
+	if err := (leaseTable{r: b.store.DB()}).each(func(l Lease) error {
 		known = append(known, l.ID)
 		return nil
 	}); err != nil {

@@ -74,9 +74,14 @@ func (i *Image) ChangeSizes(ctx context.Context, fn func(c mvcc.Change, size int
 	return i.view.ChangeSizes(ctx, fn)
 }
 
+// SumChanges is mvcc.PinnedView.SumChanges.
+func (i *Image) SumChanges(ctx context.Context, sum uint32) (uint32, error) {
+	return i.view.SumChanges(ctx, sum)
+}
+
 // EachLease calls fn with every lease, by ID taken for unsigned.
 func (i *Image) EachLease(fn func(Lease) error) error {
-	return leaseTable{i.view.Reader()}.each(fn)
+	return leaseTable{r: i.view.Reader()}.each(fn)
 }
 
 // EachV2 calls fn with the records of version 2's data, as they are stored, in

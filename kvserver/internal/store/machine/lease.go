@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/kvserver/internal/store/machine/auth"
+	"muster/kvserver/internal/store/mvcc"
 )
 
 // Keys of the leases. On disk: do not change.
@@ -90,7 +91,7 @@ func (l Leases) read(fn func(leaseTable) error) (err error) {
 	defer g.release()
 	snapshot := g.store.DB().NewSnapshot()
 	defer func() { err = errors.Join(err, snapshot.Close()) }()
-	return fn(leaseTable{snapshot})
+	return fn(leaseTable{snapshot, g.store})
 }
 
 // Observe returns the leases and sets the observer of later changes, which it receives
@@ -110,7 +111,10 @@ func (l Leases) Observe(fn func([]LeaseChange)) ([]Lease, error) {
 }
 
 // leaseTable reads the leases of a store, or of what is being written to it.
-type leaseTable struct{ r pebble.Reader }
+type leaseTable struct {
+	r     pebble.Reader
+	store *mvcc.Store // is told of the reads, unless it is nil
+}
 
 func leaseKey(id int64) []byte {
 	return binary.BigEndian.AppendUint64([]byte(leasePrefix), uint64(id))
@@ -156,7 +160,7 @@ func (t leaseTable) all() ([]Lease, error) {
 
 // each calls fn with every lease, by ID taken for unsigned.
 func (t leaseTable) each(fn func(Lease) error) error {
-	return eachBelow(t.r, []byte(leasePrefix), func(rest, value []byte) error {
+	return scanBelow(t.r, t.store, []byte(leasePrefix), func(rest, value []byte) error {
 		if len(rest) != 8 {
 			return fmt.Errorf("an ID of %d bytes", len(rest))
 		}
@@ -170,7 +174,7 @@ func (t leaseTable) each(fn func(Lease) error) error {
 
 func (t leaseTable) keys(id int64) ([][]byte, error) {
 	var keys [][]byte
-	err := eachBelow(t.r, attachedKey(id, nil), func(rest, _ []byte) error {
+	err := scanBelow(t.r, t.store, attachedKey(id, nil), func(rest, _ []byte) error {
 		keys = append(keys, append([]byte{}, rest...))
 		return nil
 	})
@@ -208,7 +212,7 @@ func (w *leaseWriter) check(id int64) error {
 	return err
 }
 
-func (w *leaseWriter) table() leaseTable { return leaseTable{w.batch} }
+func (w *leaseWriter) table() leaseTable { return leaseTable{r: w.batch} }
 
 // put stores a lease that exists.
 func (w *leaseWriter) put(l Lease) error {

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/kvserver/internal/store/machine/auth"
+	"muster/kvserver/internal/store/mvcc"
 	"muster/kvserver/report/lineage"
 )
 
@@ -155,6 +156,11 @@ func eachWithPrefix(r pebble.Reader, prefix string, fn func(value []byte) error)
 // eachBelow calls fn with what follows prefix in the keys that begin with it,
 // in order, and with the values. Both are valid only during the call.
 func eachBelow(r pebble.Reader, prefix []byte, fn func(rest, value []byte) error) error {
+	return scanBelow(r, nil, prefix, fn)
+}
+
+// scanBelow is eachBelow that tells a store of the read.
+func scanBelow(r pebble.Reader, store *mvcc.Store, prefix []byte, fn func(rest, value []byte) error) error {
 	it, err := r.NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: prefixEnd(prefix)})
 	if err != nil {
 		return fmt.Errorf("read %q: %w", prefix, err)
@@ -168,6 +174,7 @@ func eachBelow(r pebble.Reader, prefix []byte, fn func(rest, value []byte) error
 			return errors.Join(fmt.Errorf("read %q: %w", prefix, err), it.Close())
 		}
 	}
+	store.NoteRead(it, prefix, prefixEnd(prefix))
 	if err := it.Close(); err != nil {
 		return fmt.Errorf("read %q: %w", prefix, err)
 	}

@@ -58,7 +58,7 @@ func (v View) chunk(ctx context.Context, r *pb.RangeRequest, maxBytes int, field
 	records := recordReader{ctx: ctx, reader: v.reader, keysOnly: r.KeysOnly}
 	err = v.walk(ctx, r.Key, r.RangeEnd, rev, func(found version) (bool, error) {
 		if int64(len(chunk.KeyValues)+chunk.Encoded) >= limit || size >= maxBytes {
-			chunk.Next = bytes.Clone(found.key()) // only a range has a second key, and it has an iterator
+			chunk.Next = bytes.Clone(found.key()) // only a range has a second key
 			return false, nil
 		}
 		raw, err := records.of(found)

@@ -89,7 +89,7 @@ func (c *countCache) knownFor(r *pb.RangeRequest, t *tally) (known knownCounts) 
 // there takes about as long as counting.
 func (v View) countFrom(ctx context.Context, known knownCounts, start, end []byte, rev int64) (c counted, ok bool, err error) {
 	for _, k := range known {
-		// A count from a newer state than this view cannot be used.
+		// The view lacks the history that leads to the count of a newer state.
 		if k.rev < v.head.Compacted || k.rev > v.head.Current {
 			continue
 		}

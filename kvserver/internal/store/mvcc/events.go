@@ -144,11 +144,8 @@ func (s *Store) AddPrevious(ctx context.Context, e *mvccpb.Event) error {
 		return nil
 	}
 	// The versions of a key are removed from the oldest one on, so this finds no older one instead.
-	return s.present().visit(ctx, e.Kv.Key, nil, e.Kv.ModRevision-1, func(raw []byte) (bool, error) {
-		r, err := decodeRecord(raw)
-		if err == nil {
-			e.PrevKv = r.KeyValue()
-		}
-		return false, err
+	return s.present().visit(ctx, e.Kv.Key, nil, e.Kv.ModRevision-1, func(r Record) (bool, error) {
+		e.PrevKv = r.KeyValue()
+		return false, nil
 	})
 }

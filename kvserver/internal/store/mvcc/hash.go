@@ -55,7 +55,7 @@ func (s *Store) hashAt(ctx context.Context, rev int64, whole bool) (_ KVHash, er
 	}
 	view := s.Pin()
 	if whole {
-		view.hashed = nil
+		view.hashed, view.forClient = nil, true
 	}
 	defer func() {
 		if closeErr := view.Close(); err == nil {
@@ -106,11 +106,10 @@ func (v *PinnedView) keptAt(ctx context.Context, rev int64) (int64, error) {
 	}
 	exists := false
 	created := map[string]bool{} // at the revision: by one transaction
-	err := v.visit(ctx, []byte{0}, []byte{0}, rev, func(raw []byte) (bool, error) {
-		record, err := decodeRecord(raw)
+	err := v.visit(ctx, []byte{0}, []byte{0}, rev, func(record Record) (bool, error) {
 		exists = record.ModRevision < rev || record.Version > 1
 		created[string(record.Key)] = true
-		return !exists, err
+		return !exists, nil
 	})
 	if err == nil && !exists {
 		exists, err = v.createsAnew(ctx, rev, created)

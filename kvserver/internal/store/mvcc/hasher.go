@@ -21,6 +21,7 @@ type hasher struct {
 	sums     *sumReader
 	replaced *replaced
 	spans    *spans
+	deletion []byte
 }
 
 func newHasher(v *PinnedView) *hasher {
@@ -41,7 +42,7 @@ func (h *hasher) addHistory(ctx context.Context, rev, keptAt int64) (err error) 
 	if h.history, err = h.view.openHistory(ctx, 1, rev); err != nil {
 		return err
 	}
-	defer func() { err = closeIter(h.history.it, err) }()
+	defer func() { err = h.view.closeHistory(h.history, err) }()
 	h.spans = &spans{compacted: h.view.head.Compacted, keptAt: keptAt}
 	// Marks count places from the beginning of the history.
 	if h.view.hashed != nil && len(h.replaced.marks) == 0 {
@@ -95,9 +96,8 @@ func (h *hasher) scanTo(last Revision) error {
 		return nil
 	}
 	h.history.between(after.next(), last)
-	joiner, most, place := castagnoliJoiner(), h.view.store.spanLimits.records, -1
+	most, place := h.view.store.spanLimits.records, -1
 	var open span
-	var deletion []byte
 	err := h.history.each(func(c historyRecord) error {
 		place++
 		if c.rev.Main <= h.spans.compacted && (c.kind == kindTombstone || h.replaced.has(place, c)) {
@@ -108,19 +108,35 @@ func (h *hasher) scanTo(last Revision) error {
 			open = span{}
 		}
 		open.last, open.records = c.rev, open.records+1
-		if c.kind == kindTombstone {
-			deletion = appendBytes(append(appendHashedRevision(deletion[:0], c.rev), 't'), fieldKey, c.key)
-			open.sum, open.size = crc32.Update(open.sum, castagnoli, deletion), open.size+uint32(len(deletion))
-			return nil
-		}
-		put, err := h.sums.of(c)
-		size := hashedRevisionLen + put.size
-		open.sum, open.size = joiner.join(open.sum, put.sum, size), open.size+size
-		return err
+		return h.add(&open, c)
 	})
 	open.last = last
 	h.spans.add(open, most)
 	return err
+}
+
+// add continues the sum of a span with a change.
+func (h *hasher) add(to *span, c historyRecord) error {
+	if c.kind == kindTombstone {
+		h.deletion = appendBytes(append(appendHashedRevision(h.deletion[:0], c.rev), 't'), fieldKey, c.key)
+		to.sum, to.size = crc32.Update(to.sum, castagnoli, h.deletion), to.size+uint32(len(h.deletion))
+		return nil
+	}
+	put, err := h.sums.of(c)
+	size := hashedRevisionLen + put.size
+	to.sum, to.size = castagnoliJoiner().join(to.sum, put.sum, size), to.size+size
+	return err
+}
+
+// SumChanges continues a CRC-32C with what Changes has, in the form in which etcd stores it. It reads no value.
+func (v *PinnedView) SumChanges(ctx context.Context, sum uint32) (_ uint32, err error) {
+	h, all := newHasher(v), span{sum: sum}
+	if h.sums, err = v.openSums(ctx); err != nil {
+		return 0, err
+	}
+	v.forClient = true
+	err = v.eachKept(ctx, func(c historyRecord) error { return h.add(&all, c) })
+	return all.sum, h.sums.close(err)
 }
 
 const hashedRevisionLen = 8 + 1 + 8

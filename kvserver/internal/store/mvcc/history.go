@@ -52,8 +52,15 @@ func (v View) eachChange(ctx context.Context, first, last int64, fn func(history
 	if err != nil {
 		return err
 	}
-	defer func() { err = closeIter(history.it, err) }()
+	defer func() { err = v.closeHistory(history, err) }()
 	return history.each(fn)
+}
+
+func (v View) closeHistory(r *historyReader, err error) error {
+	if v.forClient {
+		v.store.NoteRead(r.it, []byte{historyPrefix}, []byte{historyPrefix + 1})
+	}
+	return closeIter(r.it, err)
 }
 
 // between makes the reader begin again, with the records from one revision up to another.

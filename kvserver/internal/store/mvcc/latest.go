@@ -65,14 +65,17 @@ func (l *latest) probes() uint64 {
 // set stores the encoded newest version of a key.
 func (l *latest) set(key string, raw []byte) error {
 	r, err := decodeRecord(raw)
-	if err != nil {
-		return err
+	if err == nil {
+		l.remember(key, r, len(raw))
 	}
+	return err
+}
+
+func (l *latest) remember(key string, r Record, size int) {
 	l.put(latestSlot{
 		key:    [2]uint64{maphash.String(l.seeds[0], key), maphash.String(l.seeds[1], key)},
-		create: r.CreateRevision, mod: r.ModRevision, version: r.Version, lease: r.Lease, size: len(raw),
+		create: r.CreateRevision, mod: r.ModRevision, version: r.Version, lease: r.Lease, size: size,
 	})
-	return nil
 }
 
 func (l *latest) put(added latestSlot) {

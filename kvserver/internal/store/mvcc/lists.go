@@ -67,19 +67,50 @@ type row struct {
 
 func (r row) size() int { return len(r.key) + len(r.raw) + rowOverhead }
 
-// find returns the rows of a range at the current head, if they are kept.
-func (l *lists) find(key, end []byte, head *atomic.Pointer[Head]) (rows []row, at Head, ok bool) {
+// keptRows returns the rows of a range at a revision, if they are kept.
+func (v View) keptRows(key, end []byte, rev int64) (_ []row, ok bool) {
+	s, w := v.store, v.writer
+	if s == nil || isUnbounded(end) {
+		return nil, false
+	}
+	if w == nil || rev <= w.begin.Current {
+		return s.lists.find(key, end, rev, &s.head)
+	}
+	if rev != v.head.Current || w.ahead.begun() || len(w.written) > listRows { // written has only the newest versions, and not all
+		return nil, false
+	}
+	own := list{interval: interval{string(key), string(end)}}
+	if own.rows, ok = s.lists.find(key, end, w.begin.Current, &s.head); !ok {
+		return nil, false
+	}
+	for changed, raw := range w.written {
+		if own.contains(changed) {
+			own.set(row{changed, raw})
+		}
+	}
+	return own.rows, true
+}
+
+// find returns a copy of the rows of a range, if they are kept and the revision is that of the head.
+func (l *lists) find(key, end []byte, rev int64, head *atomic.Pointer[Head]) (rows []row, ok bool) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	for _, kept := range l.kept {
-		if kept.since != nil || string(key) < kept.start || string(end) > kept.end {
-			continue
-		}
+	if kept := l.having(key, end); kept != nil && head.Load().Current == rev {
 		kept.used.Store(l.clock.Add(1))
 		first, last := kept.place(string(key)), kept.place(string(end))
-		return slices.Clone(kept.rows[first:max(first, last)]), *head.Load(), true
+		return slices.Clone(kept.rows[first:max(first, last)]), true
 	}
-	return nil, Head{}, false
+	return nil, false
+}
+
+// having returns a complete list that covers a range, or nil. The lock is held.
+func (l *lists) having(key, end []byte) *list {
+	for _, kept := range l.kept {
+		if kept.since == nil && string(key) >= kept.start && string(end) <= kept.end {
+			return kept
+		}
+	}
+	return nil
 }
 
 // place is where a key is, or belongs.
@@ -87,9 +118,15 @@ func (l *list) place(key string) int {
 	return sort.Search(len(l.rows), func(i int) bool { return l.rows[i].key >= key })
 }
 
-// worth remembers a range, and reports whether it is worth a list: it was read before, and is not too
+// worth remembers a range, and reports whether it is worth a list: it has none, was read before, and is not too
 // large.
 func (l *lists) worth(key, end []byte) bool {
+	l.mu.RLock()
+	kept := l.having(key, end)
+	l.mu.RUnlock()
+	if kept != nil {
+		return false
+	}
 	l.asking.Lock()
 	defer l.asking.Unlock()
 	for _, asked := range l.asked[:] { // ranging over the array would copy it to the stack
@@ -178,31 +215,34 @@ func (l *lists) commit(head *Head, published *atomic.Pointer[Head], written map[
 	l.trim()
 }
 
-// set changes one row; an empty one is a deletion. It leaves lists alone that trim is going to drop.
+// set leaves lists alone that trim is going to drop.
 func (l *lists) set(kept *list, changed row) {
-	if len(kept.rows) > listRows {
-		return
+	if len(kept.rows) <= listRows {
+		l.bytes += kept.set(changed)
 	}
-	at := kept.place(changed.key)
-	found := at < len(kept.rows) && kept.rows[at].key == changed.key
-	added := 0
+}
+
+// set changes one row; an empty one is a deletion. It returns by how many bytes the list has grown.
+func (l *list) set(changed row) (added int) {
+	at := l.place(changed.key)
+	found := at < len(l.rows) && l.rows[at].key == changed.key
 	if found {
-		added -= kept.rows[at].size()
+		added -= l.rows[at].size()
 	}
 	switch {
 	case len(changed.raw) == 0:
 		if found {
-			kept.rows = slices.Delete(kept.rows, at, at+1)
+			l.rows = slices.Delete(l.rows, at, at+1)
 		}
 	case found:
-		kept.rows[at] = changed
+		l.rows[at] = changed
 		added += changed.size()
 	default:
-		kept.rows = slices.Insert(kept.rows, at, changed)
+		l.rows = slices.Insert(l.rows, at, changed)
 		added += changed.size()
 	}
-	kept.bytes += added
 	l.bytes += added
+	return added
 }
 
 // trim drops lists that have become too large, and the oldest ones if there is no room for all.
@@ -237,12 +277,12 @@ func (s *Store) keepList(ctx context.Context, key, end []byte) {
 	added, head := s.lists.begin(key, end, &s.head)
 	var rows []row
 	size := 0
-	err := s.view(s.reads, head).visit(ctx, key, end, head.Current, func(raw []byte) (bool, error) {
-		record, err := decodeRecord(raw)
+	err := s.view(s.reads, head).scan(ctx, key, end, head.Current, func(found version) (bool, error) {
+		raw, err := found.raw()
 		if err != nil {
 			return false, err
 		}
-		rows = append(rows, row{string(record.Key), bytes.Clone(raw)})
+		rows = append(rows, row{string(found.key()), bytes.Clone(raw)})
 		size += rows[len(rows)-1].size()
 		return len(rows) <= listRows && size <= listBytes/2, nil
 	})

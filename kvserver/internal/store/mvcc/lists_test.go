@@ -15,7 +15,11 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/protobuf/proto"
+
 	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"muster/kvserver/test/support/randomtest"
 )
 
 // Random puts and deletions of ranges change lists that are kept, and make gaps. Reads return the
@@ -53,9 +57,9 @@ func TestReadsSkipOnlyWhatIsGone(t *testing.T) {
 					at = random.IntN(len(past))
 					r.Revision = int64(at) + 1
 				}
-				if _, _, ok := s.lists.find(r.Key, r.RangeEnd, &s.head); ok {
+				if _, ok := s.present().keptRows(r.Key, r.RangeEnd, int64(at)+1); ok {
 					fromLists++
-				} else if len(s.tally.gaps(r.Key, r.RangeEnd)) > 0 {
+				} else if len(s.present().gaps(r.Key, r.RangeEnd, int64(at)+1)) > 0 {
 					withGaps++
 				}
 				response, err := s.Range(t.Context(), r)
@@ -89,7 +93,7 @@ func TestGapsAreNotRead(t *testing.T) {
 		change(t, s, fmt.Sprintf("put k%02d v", i))
 	}
 	change(t, s, "del k10 k50")
-	gaps := s.tally.gaps([]byte("k00"), []byte("k99"))
+	gaps, _ := s.tally.gaps([]byte("k00"), []byte("k99"))
 	if len(gaps) == 0 {
 		t.Fatal("there is no gap")
 	}
@@ -193,5 +197,61 @@ func TestOneListIsFilledAtATime(t *testing.T) {
 	}}
 	if s.keepList(t.Context(), []byte("a"), []byte("b")); scans != 1 {
 		t.Errorf("the range was copied %d times at once", scans)
+	}
+}
+
+// A Writer has changes that the kept lists, the gaps and the counts lack, and a pinned view lacks theirs.
+func TestShortcutsOfTransactions(t *testing.T) {
+	random := randomtest.New(t)
+	s := openStore(t, vfs.NewMem())
+	defer closeStore(t, s)
+	smallTally(s)
+	s.counts.worth = 1
+	key := func() []byte { return fmt.Appendf(nil, "k%02d", random.IntN(60)) }
+	fromLists, withGaps := 0, 0
+	compare := func(v View) {
+		tens := random.IntN(6)
+		r := &pb.RangeRequest{
+			Key: fmt.Append(nil, "k", tens), RangeEnd: fmt.Append(nil, "k", tens+1+2*random.IntN(2)), Limit: random.Int64N(3),
+			Revision: random.Int64N(2) * max(1, v.head.Current-random.Int64N(3)), SortOrder: pb.RangeRequest_SortOrder(random.IntN(3)),
+			SortTarget: pb.RangeRequest_SortTarget(random.IntN(5)), MinModRevision: random.Int64N(2) * (v.head.Current - 5),
+		}
+		if _, ok := v.keptRows(r.Key, r.RangeEnd, v.head.Current); ok {
+			fromLists++
+		} else if len(v.gaps(r.Key, r.RangeEnd, v.head.Current)) > 0 {
+			withGaps++
+		}
+		got, err := v.Range(t.Context(), r)
+		must(t, err)
+		v.store = nil
+		if want, err := v.Range(t.Context(), r); err != nil || !proto.Equal(got, want) {
+			t.Fatalf("%v: %v, want %v (%v)", r, got, want, err)
+		}
+	}
+	for step := range 1500 {
+		if step%20 == 0 {
+			s.lists.kept, s.lists.bytes = nil, 0
+		}
+		pinned, w := s.Pin(), s.NewWriter()
+		for range 1 + random.IntN(8) {
+			if random.IntN(8) == 0 {
+				_, err := w.Delete(t.Context(), key(), key(), nil)
+				must(t, err)
+			} else {
+				must(t, w.Put(key(), make([]byte, random.IntN(2)*blobValue+random.IntN(3)), 0))
+			}
+			compare(w.View())
+			w.EndTxn()
+		}
+		if random.IntN(5) == 0 {
+			must(t, w.Discard())
+		} else {
+			must(t, s.Commit(w))
+		}
+		compare(pinned.View)
+		must(t, pinned.Close())
+	}
+	if fromLists == 0 || withGaps == 0 {
+		t.Errorf("%d reads were answered from a list, %d had gaps", fromLists, withGaps)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// A version with a large value has its numbers in a second record, so that a list of keys reads no blob file.
+// A version with a large value has its numbers in a second record, so that choosing keys reads no blob file.
 // No result depends on that record: without it, the value is read.
 
 // appendNumbersKey appends the key of the numbers of the version with this key.
@@ -57,14 +57,33 @@ func (r *recordReader) of(found version) ([]byte, error) {
 			return r.buffer, err
 		}
 	}
-	raw, err := found.raw()
-	if err != nil {
-		return nil, err
-	}
-	record, err := decodeRecord(raw)
+	record, err := r.decode(found, true)
 	record.Value = nil
 	r.buffer = record.append(r.buffer[:0])
 	return r.buffer, err
+}
+
+// decode returns a record, which is valid until the next call. Unless it is to be whole, it lacks a large value.
+func (r *recordReader) decode(found version, whole bool) (Record, error) {
+	leavesOut := !whole && found.size() >= blobValue
+	if leavesOut && found.it != nil {
+		if numbers, ok, err := r.stored(found.it.Key()); err != nil {
+			return Record{}, err
+		} else if ok {
+			record, err := decodeRecord(numbers)
+			record.Key = found.key()
+			return record, err
+		}
+	}
+	raw, err := found.raw()
+	if err != nil {
+		return Record{}, err
+	}
+	record, err := decodeRecord(raw)
+	if leavesOut {
+		record.Value = nil
+	}
+	return record, err
 }
 
 // stored returns the encoded numbers of a version, if the store has them.

@@ -29,6 +29,7 @@ func (s *Store) readChanges(state purgeState, limit int, pause func()) (changes 
 	next = state
 	next.done, next.next = state.target, Revision{}
 	var keys []byte
+	read := 0
 	for valid := history.First(); valid; valid = history.Next() {
 		value, err := history.ValueAndErr()
 		if err != nil {
@@ -41,12 +42,15 @@ func (s *Store) readChanges(state purgeState, limit int, pause func()) (changes 
 		if s.round.settled[rev] {
 			continue
 		}
-		if len(changes) == limit {
+		if read == limit {
 			next.done, next.next = state.done, rev
 			break
 		}
-		if len(changes)%ctxCheckInterval == 0 {
+		if read++; read%ctxCheckInterval == 0 {
 			pause()
+		}
+		if kind == kindCreate { // it can replace only a deletion, which has a record of its own
+			continue
 		}
 		keys = append(keys, key...)
 		changes = append(changes, historyRecord{rev, kind, keys[len(keys)-len(key):]})
@@ -66,6 +70,8 @@ type purger struct {
 	pause       func() // is called after every few keys
 
 	versions *pebble.Iterator
+	previous Revision       // the newest change of the last key that was looked up
+	stepping bool           // versions stands behind that key, and can go on to the next one
 	found    []sizedVersion // of one key
 	batch    *pebble.Batch
 	removed  []Revision
@@ -74,7 +80,7 @@ type purger struct {
 }
 
 func (p *purger) purge(ctx context.Context, changes []historyRecord) (err error) {
-	if p.versions, err = p.store.db.NewIter(nil); err != nil {
+	if p.versions, err = p.store.db.NewIter(&pebble.IterOptions{UpperBound: []byte{versionPrefix + 1}}); err != nil {
 		return err
 	}
 	defer func() { err = closeIter(p.versions, err) }()
@@ -115,14 +121,15 @@ type sizedVersion struct {
 // the further the removal is behind, the less each version costs.
 func (p *purger) purgeKey(changes []historyRecord) error {
 	key, newest, oldest := changes[0].key, changes[0], changes[len(changes)-1]
-	onlyCreated := len(changes) == 1 && newest.kind == kindCreate
-	if onlyCreated || len(key) == 0 { // see replaced.bump for the empty key
+	if len(key) == 0 { // see replaced.bump for the empty key
 		return nil
 	}
 	// The versions of a key go in one commit: without a later one, an earlier one would count as current.
-	complete, err := p.findVersions(oldest, newestAt(p.state.target), len(changes)+purgeCommit)
+	isNeighbour := newest.rev == p.previous.next() // as in a deleted range, or a transaction that writes many keys in order
+	p.previous = newest.rev
+	complete, err := p.findVersions(oldest, newestAt(p.state.target), len(changes)+purgeCommit, isNeighbour)
 	if err == nil && !complete {
-		_, err = p.findVersions(oldest, newest.rev, math.MaxInt)
+		_, err = p.findVersions(oldest, newest.rev, math.MaxInt, false)
 	}
 	if err != nil {
 		return err
@@ -147,20 +154,39 @@ func (p *purger) purgeKey(changes []historyRecord) error {
 
 // findVersions sets found to the versions from a revision back to the one that a change has replaced, unless
 // they are too many. Earlier steps have removed the older ones.
-func (p *purger) findVersions(oldest historyRecord, from Revision, most int) (complete bool, _ error) {
+func (p *purger) findVersions(oldest historyRecord, from Revision, most int, isNeighbour bool) (complete bool, _ error) {
 	p.found = p.found[:0]
-	for valid := p.versions.SeekPrefixGE(p.versionKey(oldest.key, from)); valid; valid = p.versions.Next() {
+	first := p.versionKey(oldest.key, from)
+	prefix := first[:len(first)-suffixLen]
+	for valid := p.seek(first, isNeighbour); valid && bytes.HasPrefix(p.versions.Key(), prefix); valid = p.versions.Next() {
 		k := p.versions.Key()
 		rev, err := decodeSuffix(k[split(k):])
 		if err != nil || len(p.found) == most {
 			return false, err
 		}
 		p.found = append(p.found, sizedVersion{rev, version{it: p.versions}.size()})
-		if order := compareRevisions(rev, oldest.rev); order < 0 || order == 0 && oldest.kind == kindCreate {
+		if compareRevisions(rev, oldest.rev) < 0 {
 			break
 		}
 	}
 	return true, p.versions.Error()
+}
+
+// seek goes to a version. A step costs a fraction of a seek, but only a seek by prefix leaves out the tables that lack the key.
+func (p *purger) seek(to []byte, isNeighbour bool) bool {
+	const mostSteps = 4
+	it, stepping := p.versions, p.stepping
+	if p.stepping = isNeighbour; !isNeighbour {
+		return it.SeekPrefixGE(to)
+	}
+	if stepping && it.Valid() && bytes.Compare(it.Key(), to) < 0 {
+		for step := 0; step < mostSteps && it.Next(); step++ {
+			if bytes.Compare(it.Key(), to) >= 0 {
+				return true
+			}
+		}
+	}
+	return it.SeekGE(to)
 }
 
 func (p *purger) versionKey(key []byte, rev Revision) []byte {

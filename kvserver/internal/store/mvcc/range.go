@@ -35,101 +35,145 @@ func (v View) CheckRevision(rev int64) error {
 // in the interval at that revision, whatever the limit and the filters. Sort
 // order and target must be valid.
 func (v View) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
-	resp, _, err := v.rangeCounted(ctx, r, nil, nil)
-	return resp, err
+	return v.rangeInto(ctx, r, nil)
 }
 
-// rangeCounted is Range with the help of what is known. It returns what was
-// counted, too, for the caller to remember. If encoded is not nil, it gets the
-// keys that it takes.
-func (v View) rangeCounted(
-	ctx context.Context, r *pb.RangeRequest, counts knownCounts, encoded Fields,
-) (_ *pb.RangeResponse, _ counted, err error) {
+// rangeInto is Range. If encoded is not nil, it gets the keys, unless they have to be sorted or filtered.
+func (v View) rangeInto(ctx context.Context, r *pb.RangeRequest, encoded Fields) (*pb.RangeResponse, error) {
 	rev, err := v.resolve(r.Revision)
 	if err != nil {
-		return nil, counted{}, err
+		return nil, err
 	}
-
-	count := counted{start: r.Key, end: r.RangeEnd, rev: rev}
-	resp := &pb.RangeResponse{Header: &pb.ResponseHeader{Revision: v.head.Current}}
-	encode := encoded != nil && canEncode(r)
-	if encode {
+	answer := rangeAnswer{request: r, meter: meterOf(ctx), records: recordReader{ctx: ctx, reader: v.reader, keysOnly: r.KeysOnly}}
+	if encoded != nil && canEncode(r) {
+		answer.encoded = encoded
 		encoded.Reset()
 	}
-	meter := meterOf(ctx)
-	records := recordReader{ctx: ctx, reader: v.reader, keysOnly: r.KeysOnly && r.SortTarget != pb.RangeRequest_VALUE}
-	defer func() { err = records.close(err) }()
-	take, taken := takeLimit(r), int64(0)
-	err = v.walk(ctx, r.Key, r.RangeEnd, rev, func(found version) (bool, error) {
-		count.count++
-		if r.CountOnly || taken >= take {
-			if counts == nil {
-				return true, nil
-			}
-			// The rest is only counted. Ask once.
-			known, ok, err := v.countFrom(ctx, counts, r.Key, r.RangeEnd, rev)
-			if ok {
-				count = known
-			}
-			counts = nil
-			return !ok, err
-		}
-		if encode && r.Limit > 0 && taken == r.Limit { // it only shows that there are more
-			taken++
-			return true, nil
-		}
-		raw, err := records.of(found)
-		if err != nil {
-			return false, err
-		}
-		var took bool
-		if encode {
-			took, err = addEncoded(encoded, meter, raw)
-		} else {
-			took, err = addDecoded(resp, r, meter, raw)
-		}
-		if took {
-			taken++
-		}
-		return err == nil, err
-	})
-	if err != nil {
-		return nil, counted{}, err
+	count, err := v.collect(ctx, rev, &answer)
+	if err = answer.records.close(err); err != nil {
+		return nil, err
 	}
-
-	resp.Count = count.count
-	resp.More = r.Limit > 0 && taken > r.Limit
+	resp := &pb.RangeResponse{
+		Header: &pb.ResponseHeader{Revision: v.head.Current}, Kvs: answer.kvs, Count: count.count, More: r.Limit > 0 && answer.taken > r.Limit,
+	}
 	sortKeyValues(r, resp.Kvs)
-	if resp.More && !encode {
+	if resp.More && answer.encoded == nil {
 		resp.Kvs = resp.Kvs[:r.Limit]
 	}
-	if r.KeysOnly {
-		for _, kv := range resp.Kvs {
+	for _, kv := range resp.Kvs {
+		if r.KeysOnly {
 			kv.Value = nil
+		} else if kv.Value == nil && readsValuesLast(r) {
+			if err := v.addValue(ctx, kv, rev); err != nil {
+				return nil, err
+			}
 		}
 	}
-	return resp, count, nil
+	v.learn(ctx, r, count)
+	return resp, nil
 }
 
-func addEncoded(encoded Fields, meter Meter, raw []byte) (added bool, _ error) {
-	if err := meter.Collect(len(raw)); err != nil {
-		return false, err
+// collect walks the range, and counts it.
+func (v View) collect(ctx context.Context, rev int64, answer *rangeAnswer) (counted, error) {
+	r := answer.request
+	count, take, mayAsk := counted{start: r.Key, end: r.RangeEnd, rev: rev}, takeLimit(r), v.store != nil
+	err := v.walk(ctx, r.Key, r.RangeEnd, rev, func(found version) (bool, error) {
+		count.count++
+		if !r.CountOnly && answer.taken < take {
+			return true, answer.add(found)
+		}
+		if !mayAsk || found.it == nil { // a kept list is counted in no time
+			return true, nil
+		}
+		// The rest is only counted. Ask once.
+		known, ok, err := v.countFrom(ctx, v.store.counts.knownFor(r, &v.store.tally), r.Key, r.RangeEnd, rev)
+		if mayAsk = false; ok {
+			count = known
+		}
+		return !ok, err
+	})
+	return count, err
+}
+
+// addValue completes a key that was chosen by its numbers.
+func (v View) addValue(ctx context.Context, kv *mvccpb.KeyValue, rev int64) error {
+	return v.visit(ctx, kv.Key, nil, rev, func(r Record) (bool, error) {
+		if err := meterOf(ctx).Collect(2 * len(r.Value)); err != nil || len(r.Value) == 0 {
+			return false, err
+		}
+		kv.Value = bytes.Clone(r.Value)
+		return false, nil
+	})
+}
+
+// learn prepares the shortcuts for the next read of a range.
+func (v View) learn(ctx context.Context, r *pb.RangeRequest, count counted) {
+	s := v.store
+	if s == nil || len(r.RangeEnd) == 0 || s.Head().Compacted != v.head.Compacted { // after a compaction, versions may have been missing
+		return
 	}
-	encoded.Add(fieldKvs, raw)
-	return true, nil
+	if v.writer == nil { // its changes may never be committed
+		s.counts.remember(count)
+	}
+	if r.Revision <= 0 && !isUnbounded(r.RangeEnd) && count.count <= listRows && s.lists.worth(r.Key, r.RangeEnd) {
+		s.keepList(ctx, r.Key, r.RangeEnd)
+	}
 }
 
-// addDecoded adds a record to a response, unless the request filters it out.
-func addDecoded(resp *pb.RangeResponse, r *pb.RangeRequest, meter Meter, raw []byte) (added bool, _ error) {
-	record, err := decodeRecord(raw)
+// rangeAnswer has the keys of a range that pass its filters, in their order.
+type rangeAnswer struct {
+	request *pb.RangeRequest
+	meter   Meter
+	records recordReader
+	taken   int64
+	encoded Fields // has the keys in place of kvs, unless it is nil
+	kvs     []*mvccpb.KeyValue
+	unused  []mvccpb.KeyValue // they are allocated together
+}
+
+func (a *rangeAnswer) add(found version) error {
+	r := a.request
+	if a.encoded != nil {
+		if a.taken++; r.Limit > 0 && a.taken > r.Limit { // it only shows that there are more
+			return nil
+		}
+		raw, err := a.records.of(found)
+		if err == nil {
+			err = a.meter.Collect(len(raw))
+		}
+		if err == nil {
+			a.encoded.Add(fieldKvs, raw)
+		}
+		return err
+	}
+	whole := r.SortTarget == pb.RangeRequest_VALUE || !r.KeysOnly && !readsValuesLast(r)
+	record, err := a.records.decode(found, whole && !hasFilters(r))
 	if err != nil || isFiltered(r, record) {
-		return false, err
+		return err
 	}
-	if err := meter.Collect(decodedSize(record)); err != nil {
-		return false, err
+	if whole && hasFilters(r) && found.size() >= blobValue {
+		if record, err = a.records.decode(found, true); err != nil {
+			return err
+		}
 	}
-	resp.Kvs = append(resp.Kvs, record.KeyValue())
-	return true, nil
+	if r.KeysOnly && !whole {
+		record.Value = nil
+	}
+	if err := a.meter.Collect(decodedSize(record)); err != nil {
+		return err
+	}
+	if len(a.unused) == 0 {
+		a.unused = make([]mvccpb.KeyValue, min(1+len(a.kvs), 256))
+	}
+	record.copyTo(&a.unused[0])
+	a.kvs, a.unused = append(a.kvs, &a.unused[0]), a.unused[1:]
+	a.taken++
+	return nil
+}
+
+// readsValuesLast reports whether only the sorting shows which keys are in the response, and it needs no value.
+func readsValuesLast(r *pb.RangeRequest) bool {
+	return r.Limit > 0 && r.Limit < math.MaxInt64 && takeLimit(r) == math.MaxInt64 && r.SortTarget != pb.RangeRequest_VALUE
 }
 
 // resolve returns the revision that a range at rev reads.
@@ -148,12 +192,12 @@ func (v View) resolve(rev int64) (int64, error) {
 
 // takeLimit is how many records have to be collected: one more than the limit,
 // to know whether there are more, and all of them when what is left after
-// sorting or filtering is not known beforehand.
+// sorting is not known beforehand.
 func takeLimit(r *pb.RangeRequest) int64 {
 	// etcd takes order NONE for key order here, whatever the target: such a
-	// list is cut first and sorted afterwards.
-	unsorted := r.SortOrder == pb.RangeRequest_NONE || isKeyOrder(r)
-	if r.Limit <= 0 || r.Limit == math.MaxInt64 || !unsorted || hasFilters(r) {
+	// list is cut first and sorted afterwards, unless it has filters.
+	unsorted := r.SortOrder == pb.RangeRequest_NONE && !hasFilters(r) || isKeyOrder(r)
+	if r.Limit <= 0 || r.Limit == math.MaxInt64 || !unsorted {
 		return math.MaxInt64
 	}
 	return r.Limit + 1

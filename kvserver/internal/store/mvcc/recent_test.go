@@ -26,9 +26,9 @@ func TestRecentValuesEqualTheStoredOnes(t *testing.T) {
 	ok(err)
 	defer s.Close()
 	stored := func(key []byte, revision int64) (kv *mvccpb.KeyValue) {
-		ok(s.view(s.db, s.Head()).visit(t.Context(), key, nil, revision, func(raw []byte) (bool, error) {
-			kv = &mvccpb.KeyValue{}
-			return false, proto.Unmarshal(raw, kv)
+		ok(s.view(s.db, s.Head()).visit(t.Context(), key, nil, revision, func(r Record) (bool, error) {
+			kv = r.KeyValue()
+			return false, nil
 		}))
 		return kv
 	}

@@ -1,6 +1,7 @@
 package mvcc
 
 import (
+	"bytes"
 	"fmt"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -20,20 +21,19 @@ type Record struct {
 
 // KeyValue copies the record.
 func (r Record) KeyValue() *mvccpb.KeyValue {
-	// One allocation for both; the cap keeps an append to Key out of Value.
-	buf := make([]byte, 0, len(r.Key)+len(r.Value))
-	buf = append(append(buf, r.Key...), r.Value...)
-	kv := &mvccpb.KeyValue{
-		Key:            buf[:len(r.Key):len(r.Key)],
-		CreateRevision: r.CreateRevision,
-		ModRevision:    r.ModRevision,
-		Version:        r.Version,
-		Lease:          r.Lease,
-	}
-	if len(r.Value) > 0 {
-		kv.Value = buf[len(r.Key):]
-	}
+	kv := &mvccpb.KeyValue{}
+	r.copyTo(kv)
 	return kv
+}
+
+func (r Record) copyTo(kv *mvccpb.KeyValue) {
+	// One allocation for both, which need not be zeroed first; the cap keeps an append to Key out of Value.
+	both := bytes.Join([][]byte{r.Key, r.Value}, nil)
+	kv.Key = both[:len(r.Key):len(r.Key)]
+	kv.CreateRevision, kv.ModRevision, kv.Version, kv.Lease = r.CreateRevision, r.ModRevision, r.Version, r.Lease
+	if len(r.Value) > 0 {
+		kv.Value = both[len(r.Key):]
+	}
 }
 
 // Field numbers of mvccpb.KeyValue (kv.proto). A record is stored in that

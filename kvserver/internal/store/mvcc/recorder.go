@@ -40,13 +40,13 @@ func (r *recorder) put(record, previous Record) {
 	r.events = append(r.events, e)
 }
 
-// remove records the deletion of previous at revision rev.
-func (r *recorder) remove(rev int64, previous Record) {
+// remove records the deletion of previous at revision rev. If lazy, a large one may lack its value.
+func (r *recorder) remove(rev int64, previous Record, size int) {
 	if r.dropped {
 		return
 	}
 	e := deleteEvent(bytes.Clone(previous.Key), rev)
-	if !r.lazy || len(previous.Value) < blobValue {
+	if !r.lazy || size < blobValue {
 		e.PrevKv = r.before(rev, previous)
 	} else {
 		e.PrevKv = r.recent.get(previous.Key, previous.ModRevision)

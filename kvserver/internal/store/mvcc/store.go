@@ -77,6 +77,7 @@ type Store struct {
 	tally  tally
 	lists  lists
 	points points
+	merger merger
 
 	compactions      compactions
 	hashed           atomic.Pointer[spans] // of the last hash
@@ -231,28 +232,10 @@ func (s *Store) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeRespons
 }
 
 func (s *Store) rangeInto(ctx context.Context, r *pb.RangeRequest, encoded Fields) (*pb.RangeResponse, error) {
-	current := len(r.RangeEnd) > 0 && !isUnbounded(r.RangeEnd)
-	if current {
-		if rows, head, ok := s.lists.find(r.Key, r.RangeEnd, &s.head); ok && (r.Revision <= 0 || r.Revision == head.Current) {
-			resp, _, err := View{rows: rows, listed: true, head: head}.rangeCounted(ctx, r, nil, encoded)
-			return resp, err
-		}
-	}
 	for {
-		counts := s.counts.knownFor(r, &s.tally) // of a moment that the head is not before
 		view := s.present()
-		head := view.head
-		if len(r.RangeEnd) > 0 {
-			view.gaps = s.tally.gaps(r.Key, r.RangeEnd)
-		}
-		resp, count, err := view.rangeCounted(ctx, r, counts, encoded)
-		if s.Head().Compacted == head.Compacted {
-			if err == nil {
-				s.counts.remember(count)
-				if current && r.Revision <= 0 && resp.Count <= listRows && s.lists.worth(r.Key, r.RangeEnd) {
-					s.keepList(ctx, r.Key, r.RangeEnd)
-				}
-			}
+		resp, err := view.rangeInto(ctx, r, encoded)
+		if s.Head().Compacted == view.head.Compacted {
 			return resp, err
 		}
 		// A compaction happened between the choice of the revision and the end of
@@ -269,7 +252,7 @@ func (s *Store) present() View {
 }
 
 func (s *Store) view(reader pebble.Reader, head Head) View {
-	return View{reader: reader, head: head, damage: &s.files.damage}
+	return View{reader: reader, head: head, store: s, damage: &s.files.damage}
 }
 
 // Pin returns a view of the store that does not change. Close it soon: it
@@ -290,7 +273,7 @@ func (s *Store) pin(head Head) *PinnedView {
 	unstored := s.sums.current() // first: if it is stored meanwhile, the snapshot has it
 	hashed := s.hashed.Load()    // first, too: the snapshot must have its revisions
 	snapshot := s.reads.NewSnapshot()
-	return &PinnedView{View: s.view(snapshot, head), snapshot: snapshot, unstoredSums: unstored.encoded, hashed: hashed, store: s}
+	return &PinnedView{View: s.view(snapshot, head), snapshot: snapshot, unstoredSums: unstored.encoded, hashed: hashed}
 }
 
 // Commit makes everything that w has written visible in one step, and releases w.
@@ -360,6 +343,9 @@ func (s *Store) Checkpoint(dir string) error {
 // been closed.
 func (s *Store) Close() error {
 	s.filter.close()
+	if !s.merger.close(s.files.check.stuck) {
+		return fmt.Errorf("close the database: %w", ErrDamaged)
+	}
 	s.points.reset(nil)
 	if err := s.files.close(s.db); err != nil {
 		return fmt.Errorf("close the database: %w", err)

@@ -45,6 +45,10 @@ type gap struct {
 	since      int64 // the first revision for which this is known
 }
 
+func (g gap) has(key string) bool {
+	return key >= string(g.start) && (isUnbounded(g.end) || key < string(g.end))
+}
+
 // lowestKey is where the first interval begins: no key is empty.
 var lowestKey = []byte{0}
 
@@ -158,8 +162,8 @@ func (t *tally) advance(grown map[int]int64, rev int64, publish func()) {
 	publish()
 }
 
-// gaps returns the intervals that overlap [start, end) and have no keys now.
-func (t *tally) gaps(start, end []byte) (gaps []gap) {
+// gaps returns the intervals that overlap [start, end) and have no keys at the present revision, and that revision.
+func (t *tally) gaps(start, end []byte) (gaps []gap, rev int64) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	for i := max(0, t.of(string(start))); i < len(t.intervals); i++ {
@@ -171,7 +175,7 @@ func (t *tally) gaps(start, end []byte) (gaps []gap) {
 			gaps = append(gaps, gap{interval.start, t.end(i), interval.since})
 		}
 	}
-	return gaps
+	return gaps, t.rev
 }
 
 // inside counts the keys of all the intervals that lie in [start, end)

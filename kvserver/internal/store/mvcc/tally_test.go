@@ -165,7 +165,7 @@ func TestListBeginsAfterDeletedKeys(t *testing.T) {
 	if err := checkTally(s); err != nil {
 		t.Fatal(err)
 	}
-	gaps := s.tally.gaps([]byte("/"), []byte("0"))
+	gaps, _ := s.tally.gaps([]byte("/"), []byte("0"))
 	if len(gaps) == 0 {
 		t.Fatal("there are no gaps")
 	}

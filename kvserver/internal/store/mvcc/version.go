@@ -11,11 +11,15 @@ import (
 type version struct {
 	it     *pebble.Iterator // nil if the record is in memory
 	record []byte
+	name   string // the key, in a kept list
 	damage *damage
 }
 
-// key returns the key of the user. It needs an iterator.
+// key returns the key of the user. It is for the versions of a range.
 func (v version) key() []byte {
+	if v.it == nil {
+		return []byte(v.name)
+	}
 	k := v.it.Key()
 	return userKey(k[:split(k)])
 }

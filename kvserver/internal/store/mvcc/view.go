@@ -4,19 +4,20 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// View reads one state of a store.
+// View reads one state of a store. Every read goes through walk, whether it is a list, a compare or a deletion.
 type View struct {
 	reader pebble.Reader
 	head   Head
 	writer *Writer // set when the view looks at what a Writer has not committed yet
-	gaps   []gap   // intervals that need not be read, in their order
-	rows   []row   // of a list that is kept, if listed
-	listed bool
+	store  *Store  // has the shortcuts; nil for a view that does without them
 	damage *damage
+	// forClient has a history merged that is mostly dead. The member's own hashes precede a removal, or read only what is new.
+	forClient bool
 
 	points *points       // nil if it opens an iterator for each read
 	at     *Head         // for the points
@@ -29,7 +30,6 @@ type PinnedView struct {
 	snapshot     *pebble.Snapshot
 	unstoredSums []byte // see newSums
 	hashed       *spans // nil if a hash reads the whole history
-	store        *Store
 }
 
 // Close releases the view.
@@ -53,32 +53,31 @@ const ctxCheckInterval = 64
 // error. An empty end means key alone, "\x00" no upper end. The record is
 // valid only during the call.
 func (v View) Visit(ctx context.Context, key, end []byte, fn func(Record) (bool, error)) error {
-	return v.visit(ctx, key, end, v.head.Current, func(raw []byte) (bool, error) {
-		r, err := decodeRecord(raw)
-		if err != nil {
-			return false, err
-		}
-		return fn(r)
-	})
+	return v.visit(ctx, key, end, v.head.Current, fn)
 }
 
-// visit is Visit at a revision that is known to be readable, on encoded
-// records.
-func (v View) visit(ctx context.Context, key, end []byte, rev int64, fn func(raw []byte) (bool, error)) error {
-	return v.walk(ctx, key, end, rev, func(found version) (bool, error) {
-		raw, err := found.raw()
+// visit is Visit at a revision that is known to be readable.
+func (v View) visit(ctx context.Context, key, end []byte, rev int64, fn func(Record) (bool, error)) error {
+	return v.visitSized(ctx, key, end, rev, true, func(r Record, _ int) (bool, error) { return fn(r) })
+}
+
+// visitSized also gives the size of each whole record. Without whole, the records lack large values.
+func (v View) visitSized(ctx context.Context, key, end []byte, rev int64, whole bool, fn func(Record, int) (bool, error)) error {
+	records := recordReader{ctx: ctx, reader: v.reader}
+	return records.close(v.walk(ctx, key, end, rev, func(found version) (bool, error) {
+		r, err := records.decode(found, whole)
 		if err != nil {
 			return false, err
 		}
-		return fn(raw)
-	})
+		return fn(r, found.size())
+	}))
 }
 
 // VisitNumbers is Visit for a caller that needs only the revisions, the version and the lease. Key
 // and Value of the record may be missing.
 func (v View) VisitNumbers(ctx context.Context, key, end []byte, fn func(Record) (bool, error)) error {
 	if v.writer == nil || len(end) != 0 {
-		return v.Visit(ctx, key, end, fn)
+		return v.visitSized(ctx, key, end, v.head.Current, false, func(r Record, _ int) (bool, error) { return fn(r) })
 	}
 	r, size, err := v.writer.numbers(key)
 	if err == nil && size > 0 {
@@ -89,16 +88,17 @@ func (v View) VisitNumbers(ctx context.Context, key, end []byte, fn func(Record)
 
 // walk is visit that leaves it to fn to read the values.
 func (v View) walk(ctx context.Context, key, end []byte, rev int64, fn func(version) (bool, error)) error {
-	if v.listed {
-		for _, r := range v.rows {
-			if more, err := fn(version{record: r.raw}); err != nil || !more {
+	if len(end) != 0 {
+		rows, isKept := v.keptRows(key, end, rev)
+		if !isKept {
+			return v.scan(ctx, key, end, rev, fn)
+		}
+		for _, r := range rows {
+			if more, err := fn(version{record: r.raw, name: r.key}); err != nil || !more {
 				return err
 			}
 		}
 		return nil
-	}
-	if len(end) != 0 {
-		return v.scan(ctx, key, end, rev, fn)
 	}
 	if v.writer != nil && rev == v.head.Current {
 		raw, err := v.writer.read(key)
@@ -119,7 +119,10 @@ func (v View) point(ctx context.Context, key []byte, rev int64, fn func(version)
 	defer func() { err = v.points.release(it, v.at, err) }()
 	seek := appendPrefix(make([]byte, 0, prefixLen(key)+suffixLen), key)
 	seek = appendSuffix(seek, newestAt(rev))
-	if found := (version{it: it, damage: v.damage}); it.SeekPrefixGE(seek) && found.size() > 0 {
+	if found := (version{it: it, damage: v.damage}); !it.SeekPrefixGE(seek) {
+		v.store.NoteRead(it, seek, appendSuffix(slices.Clip(seek[:len(seek)-suffixLen]), Revision{}))
+		it.ResetStats()
+	} else if found.size() > 0 {
 		_, err = fn(v.recent.load(key, found))
 	}
 	return err
@@ -135,7 +138,7 @@ func (v View) scanKeys(ctx context.Context, key, end []byte, rev int64, fn func(
 // matter. It does not read the gaps of the view.
 func (v View) scan(ctx context.Context, key, end []byte, rev int64, fn func(version) (bool, error)) (err error) {
 	lower, upper := bounds(key, end)
-	pieces := v.pieces(lower, upper, rev)
+	pieces := piecesBetween(v.gaps(key, end, rev), lower, upper)
 	if len(pieces) == 0 {
 		return nil
 	}
@@ -143,7 +146,10 @@ func (v View) scan(ctx context.Context, key, end []byte, rev int64, fn func(vers
 	if err != nil {
 		return fmt.Errorf("read a range: %w", err)
 	}
-	defer func() { err = closeIter(it, err) }()
+	defer func() {
+		v.store.NoteRead(it, lower, upper)
+		err = closeIter(it, err)
+	}()
 	for i, piece := range pieces {
 		if i > 0 {
 			it.SetBounds(piece.lower, piece.upper)
@@ -158,12 +164,28 @@ func (v View) scan(ctx context.Context, key, end []byte, rev int64, fn func(vers
 // piece is a range of version keys.
 type piece struct{ lower, upper []byte }
 
-// pieces returns what is left of a range without the gaps.
-func (v View) pieces(lower, upper []byte, rev int64) (pieces []piece) {
-	for _, gap := range v.gaps {
-		if gap.since > rev {
-			continue
+// gaps returns, in their order, the parts of the store that are known to have no key at a revision.
+func (v View) gaps(key, end []byte, rev int64) []gap {
+	const mostGrown = 1000 // comparing each with each gap would cost more than it saves
+	if v.store == nil {
+		return nil
+	}
+	gaps, counted := v.store.tally.gaps(key, end)
+	var since []growth
+	if rev > counted { // a Writer, or PinAll during a commit
+		if v.writer == nil || len(v.writer.grown) > mostGrown {
+			return nil
 		}
+		since = v.writer.grown
+	}
+	return slices.DeleteFunc(gaps, func(g gap) bool {
+		return g.since > rev || slices.ContainsFunc(since, func(change growth) bool { return g.has(change.key) })
+	})
+}
+
+// piecesBetween returns what is left of a range without the gaps.
+func piecesBetween(gaps []gap, lower, upper []byte) (pieces []piece) {
+	for _, gap := range gaps {
 		from, to := bounds(gap.start, gap.end)
 		if bytes.Compare(from, upper) >= 0 {
 			break

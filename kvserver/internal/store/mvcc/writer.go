@@ -196,17 +196,18 @@ type leasedKey struct {
 // findDeleted returns the first keys of a deletion, and the key after them if there is one.
 func (w *Writer) findDeleted(ctx context.Context, key, end []byte, previous func(Record)) (chunk []leasedKey, next []byte, err error) {
 	rev, size := w.nextRevision().Main, int(min(deleteChunk, w.store.aheadAfter))
-	err = w.View().Visit(ctx, key, end, func(r Record) (bool, error) {
+	view, whole := w.View(), previous != nil || w.record != nil && !w.record.lazy
+	err = view.visitSized(ctx, key, end, view.head.Current, whole, func(r Record, bytesOfRecord int) (bool, error) {
 		if len(chunk) == size {
 			next = bytes.Clone(r.Key)
 			return false, nil
 		}
-		chunk = append(chunk, leasedKey{key: bytes.Clone(r.Key), lease: r.Lease, size: r.size()})
+		chunk = append(chunk, leasedKey{key: bytes.Clone(r.Key), lease: r.Lease, size: bytesOfRecord})
 		if previous != nil {
 			previous(r)
 		}
 		if w.record != nil {
-			w.record.remove(rev, r)
+			w.record.remove(rev, r, bytesOfRecord)
 		}
 		return true, nil
 	})
@@ -367,8 +368,37 @@ func (w *Writer) numbers(key []byte) (r Record, size int, err error) {
 		if r, size, ok := w.store.latest.get(key); ok {
 			return r, size, nil
 		}
+		if r, size, err := w.storedNumbers(key); size > 0 || err != nil {
+			return r, size, err
+		}
 	}
 	return w.decodeNewest(key)
+}
+
+// storedNumbers returns the size 0 unless it has saved the read of a large value, as after a restart. Otherwise
+// stored has the key next.
+func (w *Writer) storedNumbers(key []byte) (r Record, size int, err error) {
+	if w.hasLast && bytes.Equal(w.lastKey, key) || w.store.rows.has(string(key)) {
+		return Record{}, 0, nil
+	}
+	found, err := w.seekStored(key)
+	if err != nil {
+		return Record{}, 0, err
+	}
+	if size = found.size(); size >= blobValue {
+		w.seek = appendNumbersKey(w.seek[:0], found.it.Key())
+		numbers, closer, err := w.store.db.Get(w.seek)
+		if err == nil {
+			r, err = decodeRecord(numbers)
+			w.store.latest.remember(string(key), r, size) // a put follows its compare
+			return r, size, errors.Join(err, closer.Close())
+		}
+		if !errors.Is(err, pebble.ErrNotFound) {
+			return Record{}, 0, fmt.Errorf("read the numbers of a version: %w", err)
+		}
+	}
+	_, err = w.keepLast(key, found)
+	return Record{}, 0, err
 }
 
 func (w *Writer) decodeNewest(key []byte) (r Record, size int, err error) {
@@ -406,27 +436,35 @@ func (w *Writer) stored(key []byte) ([]byte, error) {
 	if w.hasLast && bytes.Equal(w.lastKey, key) {
 		return w.lastRaw, nil
 	}
-	if w.store.filter.lacks(key) {
-		return nil, nil
+	found, err := w.seekStored(key)
+	if err != nil {
+		return nil, err
+	}
+	return w.keepLast(key, found)
+}
+
+// seekStored returns the newest committed version of a key; its size is 0 if there is none.
+func (w *Writer) seekStored(key []byte) (found version, err error) {
+	if w.hasLast = false; w.store.filter.lacks(key) {
+		return version{}, nil
 	}
 	if w.before == nil {
-		it, err := w.store.db.NewIter(&pebble.IterOptions{UseL6Filters: true})
-		if err != nil {
-			return nil, fmt.Errorf("look up a key: %w", err)
+		if w.before, err = w.store.db.NewIter(&pebble.IterOptions{UseL6Filters: true}); err != nil {
+			return version{}, fmt.Errorf("look up a key: %w", err)
 		}
-		w.before = it
 	}
-	w.hasLast = false
 	w.seek = appendPrefix(w.seek[:0], key)
-	var raw []byte
 	if w.before.SeekPrefixGE(w.seek) {
-		var err error
-		if raw, err = (version{it: w.before, damage: &w.store.files.damage}).raw(); err != nil {
-			return nil, err
-		}
-	} else if err := w.before.Error(); err != nil {
-		return nil, fmt.Errorf("look up a key: %w", err)
+		return version{it: w.before, damage: &w.store.files.damage}, nil
 	}
-	w.lastKey, w.lastRaw, w.hasLast = append(w.lastKey[:0], key...), raw, true
-	return raw, nil
+	if err := w.before.Error(); err != nil {
+		return version{}, fmt.Errorf("look up a key: %w", err)
+	}
+	return version{}, nil
+}
+
+func (w *Writer) keepLast(key []byte, found version) ([]byte, error) {
+	raw, err := found.raw()
+	w.lastKey, w.lastRaw, w.hasLast = append(w.lastKey[:0], key...), raw, err == nil
+	return raw, err
 }
