@@ -372,7 +372,7 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 		t.Metrics.Appends.Sent.Add(1)
 		t.noteCommitSent(id, args)
 	})
-	return &quietPipeline{AppendPipeline: held, repeat: t.Election}, nil
+	return &quietPipeline{AppendPipeline: eagerPipeline{held, t}, repeat: t.Election}, nil
 }
 
 const (
@@ -380,7 +380,7 @@ const (
 	// larger; etcd's number. raft counts them only, and 64 may be 64 MiB.
 	maxAppendBytes = 1 << 20
 	// maxPipelinedBytes is more than a leader appends before raft sends again.
-	// Entries beyond it wait for the next entry, or for CommitTimeout.
+	// Entries beyond it that are not committed wait for the next entry, or for CommitTimeout.
 	maxPipelinedBytes = 4 * maxAppendBytes
 )
 
