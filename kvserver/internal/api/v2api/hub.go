@@ -47,37 +47,32 @@ type watcher struct {
 // watch starts a watch of a path from an index, or from now if the index is 0. A watch
 // that does not stream gets one event. The errors are those of machine.V2.Find.
 func (h *hub) watch(at string, recursive, stream bool, since uint64) (*watcher, error) {
-	from := since
-	if since != 0 {
-		// Search the whole history before taking the lock.
-		found, index, err := h.data.Find(at, recursive, since)
-		if err != nil {
-			return nil, err
+	w := &watcher{hub: h, path: at, recursive: recursive, stream: stream, events: make(chan *v2store.Event, eventBuffer)}
+	// The apply loop waits for the lock, so the history is searched before. Under the lock only later changes are left.
+	found, index, err := h.data.Find(at, recursive, since)
+	if err == nil && found == nil {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		if since != 0 {
+			since = max(since, index+1)
 		}
-		if found == nil {
-			from = max(since, index+1)
-		}
+		found, index, err = h.data.Find(at, recursive, since)
 	}
-	// Search again for changes that were made meanwhile.
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	found, index, err := h.data.Find(at, recursive, from)
 	if err != nil {
 		return nil, err
 	}
-	w := &watcher{hub: h, path: at, recursive: recursive, stream: stream, since: max(since, index+1), index: index, events: make(chan *v2store.Event, eventBuffer)}
-	switch {
-	case found != nil:
+	w.since, w.index = max(since, index+1), index
+	if found != nil {
 		// As in etcd, a watch from an old index gets one event, even if it streams.
 		w.events <- found
 		w.ended = true
-	default:
-		if h.watchers[at] == nil {
-			h.watchers[at] = map[*watcher]struct{}{}
-		}
-		h.watchers[at][w] = struct{}{}
-		h.count++
+		return w, nil
 	}
+	if h.watchers[at] == nil {
+		h.watchers[at] = map[*watcher]struct{}{}
+	}
+	h.watchers[at][w] = struct{}{}
+	h.count++
 	return w, nil
 }
 

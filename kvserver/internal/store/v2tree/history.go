@@ -1,6 +1,7 @@
 package v2tree
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"path"
@@ -9,6 +10,7 @@ import (
 
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v2error"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v2store"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"muster/kvserver/internal/store/v2tree/v2pb"
@@ -38,7 +40,11 @@ func (t *Tree) Find(at string, recursive bool, since uint64) (found *v2store.Eve
 		return nil, t.refuse(v2error.EcodeEventIndexCleared,
 			fmt.Sprintf("the requested history has been cleared [%d/%d]", t.firstEvent(), since))
 	}
+	watched, below := []byte(at), []byte(path.Clean(at))
 	err = t.scanFrom(eventKey(since), []byte(eventPrefix), func(_, value []byte) (bool, error) {
+		if changed := bytesField(value, eventPath); !bytes.HasPrefix(changed, below) && !bytes.HasPrefix(watched, changed) {
+			return true, nil // decoding would take most of the time
+		}
 		e := &v2pb.Event{}
 		if err := proto.Unmarshal(value, e); err != nil {
 			return false, err
@@ -51,6 +57,24 @@ func (t *Tree) Find(at string, recursive bool, since uint64) (found *v2store.Eve
 		return false, nil
 	})
 	return found, err
+}
+
+// eventPath is the number of v2pb.Event.path.
+const eventPath = 2
+
+// bytesField returns a field of an encoded message, or nil if that does not begin with fields of bytes up to it.
+func bytesField(message []byte, wanted protowire.Number) []byte {
+	for {
+		number, kind, tagLength := protowire.ConsumeTag(message)
+		if tagLength < 0 || kind != protowire.BytesType {
+			return nil
+		}
+		value, length := protowire.ConsumeBytes(message[tagLength:])
+		if length < 0 || number == wanted {
+			return value
+		}
+		message = message[tagLength+length:]
+	}
 }
 
 // concerns reports whether a watcher gets a change from the history. As in etcd, the

@@ -160,10 +160,10 @@ func (w *Writer) write(r *v2pb.Request, at, action string, value []byte, replace
 		return nil, w.refuse(v2error.EcodeRootROnly, "/")
 	}
 	next := w.Index() + 1
-	if err := w.makeParents(path.Dir(at), next); err != nil {
-		return nil, err
-	}
 	old, err := w.lookup(at)
+	if old == nil && err == nil { // a node that exists has its parents
+		err = w.makeParents(path.Dir(at), next)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -275,13 +275,14 @@ func (w *Writer) comparable(r *v2pb.Request, at string) (*v2pb.Node, error) {
 		return nil, w.refuse(v2error.EcodeNotFile, at)
 	}
 	value, index := string(r.GetPrevValue()), r.GetPrevIndex()
-	values := fmt.Sprintf("[%s != %s]", value, n.GetValue())
-	indexes := fmt.Sprintf("[%d != %d]", index, n.GetModified())
 	sameValue := value == "" || value == string(n.GetValue())
 	sameIndex := index == 0 || index == n.GetModified()
-	switch {
-	case sameValue && sameIndex:
+	if sameValue && sameIndex {
 		return n, nil
+	}
+	values := fmt.Sprintf("[%s != %s]", value, n.GetValue())
+	indexes := fmt.Sprintf("[%d != %d]", index, n.GetModified())
+	switch {
 	case sameValue:
 		return nil, w.refuse(v2error.EcodeTestFailed, indexes)
 	case sameIndex:
@@ -387,24 +388,8 @@ func (w *Writer) store(at string, old, n *v2pb.Node) error {
 // drop removes a node and all nodes below it, and returns their paths.
 func (w *Writer) drop(at string, n *v2pb.Node) (removed []string, err error) {
 	if n.GetDir() {
-		type child struct {
-			at   string
-			node *v2pb.Node
-		}
-		var children []child
-		err := w.each(at, func(at string, n *v2pb.Node) error {
-			children = append(children, child{at, n})
-			return nil
-		})
-		if err != nil {
+		if removed, err = w.dropBelow(at, nil); err != nil {
 			return nil, err
-		}
-		for _, c := range children {
-			below, err := w.drop(c.at, c.node)
-			if err != nil {
-				return nil, err
-			}
-			removed = append(removed, below...)
 		}
 	}
 	if err := w.expiry(at, n.GetExpires(), 0); err != nil {
@@ -414,6 +399,36 @@ func (w *Writer) drop(at string, n *v2pb.Node) (removed []string, err error) {
 		return nil, fmt.Errorf("remove %q: %w", at, err)
 	}
 	return append(removed, at), nil
+}
+
+// manyChildren is from how many on they are removed as a range. Until the next flush, each range slows down all reads a little.
+const manyChildren = 100
+
+// dropBelow appends the paths of the nodes that it removes.
+func (w *Writer) dropBelow(dir string, removed []string) ([]string, error) {
+	prefix, n := childPrefix(dir), &v2pb.Node{}
+	var few [][]byte
+	err := w.scan(prefix, func(key, value []byte) (_ bool, err error) { // it does not see the changes that are made meanwhile
+		if len(few) < manyChildren {
+			few = append(few, bytes.Clone(key))
+		}
+		at := dir + "/" + string(key[len(prefix):])
+		if err := proto.Unmarshal(value, n); err != nil {
+			return false, err
+		}
+		if err = w.expiry(at, n.GetExpires(), 0); err == nil && n.GetDir() {
+			removed, err = w.dropBelow(at, removed)
+		}
+		removed = append(removed, at)
+		return true, err
+	})
+	if len(few) == manyChildren {
+		return removed, errors.Join(err, w.batch.DeleteRange(prefix, prefixEnd(prefix), nil))
+	}
+	for _, key := range few {
+		err = errors.Join(err, w.batch.Delete(key, nil))
+	}
+	return removed, err
 }
 
 // expiry changes a node's entry in the index of expiry times. 0 means no entry.

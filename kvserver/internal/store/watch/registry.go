@@ -197,13 +197,14 @@ func (r *Registry) fallBehind(w *watcher, next int64, since time.Time) {
 
 // sync is called with mu and the stream's mutex held.
 func (r *Registry) sync(w *watcher) {
-	w.topic.synced[w], w.behind = struct{}{}, time.Time{}
+	w.topic.synced[w], w.synced, w.behind = struct{}{}, true, time.Time{}
 	r.synced++
 }
 
 func (r *Registry) unsync(w *watcher) {
-	if w.isSynced() {
+	if w.synced {
 		delete(w.topic.synced, w)
+		w.synced = false
 		r.synced--
 	}
 }

@@ -258,7 +258,7 @@ func (s *Stream) NotifyProgress(ctx context.Context) error {
 }
 
 func (s *Stream) isCurrent(w *watcher, rev int64) bool {
-	return w.isSynced() && w.Start <= rev
+	return w.synced && w.Start <= rev
 }
 
 // progress runs fn, with both mutexes held, when everything visible by now was
@@ -287,7 +287,7 @@ func (s *Stream) progressUnlessAhead(fn func(rev int64)) (ahead int64, err error
 		return 0, s.err
 	}
 	for _, w := range s.watchers {
-		if w.isSynced() && w.next > w.Start {
+		if w.synced && w.next > w.Start {
 			ahead = max(ahead, w.next-1)
 		}
 	}

@@ -64,6 +64,7 @@ type watcher struct {
 	// what the registry has dispatched counts as seen, too. It belongs to the
 	// dispatcher while the watcher is synced, and to the scanner while it catches up.
 	next   int64
+	synced bool      // it is among those of its topic; guarded by the mutex of the registry
 	gone   bool      // ended; guarded by both mutexes
 	behind time.Time // since when it lacks revisions, zero if it is synced; guarded by both mutexes
 
@@ -90,10 +91,4 @@ func (r *Request) isEmpty() bool {
 
 func (w *watcher) item(rev int64, b *batch, since time.Time) *item {
 	return &item{Response: Response{WatchID: w.ID, Revision: rev, Events: b.events, Fragment: w.Fragment, batch: b}, watcher: w, since: since}
-}
-
-// isSynced needs the mutex of the registry.
-func (w *watcher) isSynced() bool {
-	_, ok := w.topic.synced[w]
-	return ok
 }
