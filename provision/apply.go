@@ -318,7 +318,12 @@ func (r *Report) Problems() []Finding { return slices.Concat(r.KubernetesDown, r
 
 // askStatus keeps the word "verified", which is about the members, from standing for the whole cluster.
 func (r *Report) askStatus(ctx context.Context, s *converge.State) {
-	seen := s.ReadCluster(ctx, converge.ReadOptions{APIServers: true, SkipDataSources: true})
+	read := converge.ReadOptions{APIServers: true, SkipDataSources: true}
+	// A problem of the first reading may have ended while the run waited for the members.
+	if _, hadProblem := s.Findings.First(); s.Changes() == 0 && s.Plan.Empty() && !hadProblem {
+		read.HasFacts, read.Earlier = true, s.Readings
+	}
+	seen := s.ReadCluster(ctx, read)
 	writes := diagnosis.VerdictOf(s.Cluster.Name, seen.Observation, seen.Findings).Kubernetes
 	r.KubernetesUnknown = writes == diagnosis.WritesUnknown
 	problems := findingsOf(slices.DeleteFunc(seen.Findings, func(f diagnosis.Finding) bool { return f.Warning }))

@@ -112,7 +112,7 @@ func firstLook(ctx context.Context, s *converge.State, watch *dailyJob, unreacha
 	if len(s.Absent) > 0 { // a status needs all hosts
 		err = watch.lookAgain(ctx)
 	} else {
-		err = watch.look(ctx, s, unreachable)
+		err = watch.look(ctx, s, unreachable, !renewed)
 	}
 	if err != nil || renewed || !watch.lacksMember() {
 		return err

@@ -36,8 +36,8 @@ type dailyJob struct {
 	looks   int
 }
 
-func (l *dailyJob) look(ctx context.Context, s *converge.State, unreachable []error) error {
-	status, seen, err := examine(ctx, s, l.o, unreachable)
+func (l *dailyJob) look(ctx context.Context, s *converge.State, unreachable []error, hasFacts bool) error {
+	status, seen, err := examine(ctx, s, l.o, unreachable, hasFacts)
 	if err != nil {
 		return err
 	}
@@ -56,7 +56,7 @@ func (l *dailyJob) lookAgain(ctx context.Context) error {
 		return err
 	}
 	defer finish(s, o)
-	return l.look(ctx, s, reach(ctx, s.Run))
+	return l.look(ctx, s, reach(ctx, s.Run), false)
 }
 
 // findings leaves the exports to reportDirectory.

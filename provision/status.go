@@ -149,15 +149,15 @@ func GetStatus(ctx context.Context, cluster *inventory.Cluster, o Options) (*Sta
 		return nil, err
 	}
 	defer finish(s, o)
-	status, _, err := examine(ctx, s, o, reach(ctx, s.Run))
+	status, _, err := examine(ctx, s, o, reach(ctx, s.Run), false)
 	return status, err
 }
 
 // examine is GetStatus for a run that has tried to connect to its hosts, and has left out none.
-func examine(ctx context.Context, s *converge.State, o Options, unreachable []error) (*Status, *collector.Result, error) {
+func examine(ctx context.Context, s *converge.State, o Options, unreachable []error, hasFacts bool) (*Status, *collector.Result, error) {
 	pictures := s.StartPictures(ctx)
 	found := s.ReadCluster(ctx, converge.ReadOptions{
-		Unreachable: unreachable, Compare: true, APIServers: true, Fitness: true,
+		Unreachable: unreachable, HasFacts: hasFacts, Compare: true, APIServers: true, Fitness: true,
 		NoHashes: o.Quick, EtcdPrefix: o.EtcdPrefix, NewKubernetes: o.NewKubernetes,
 	})
 	// A host that does not answer may be installed.

@@ -62,6 +62,8 @@ type Options struct {
 	Tools Tools
 	// Rebuilding uses the tools in any case, and Salvaging also for the members that serve.
 	Rebuilding, Salvaging bool
+	// Earlier, unless nil, is a recent reading of the same hosts, which stands in for theirs.
+	Earlier *Result
 	// Note tells the operator of a long wait.
 	Note func(text string)
 }
@@ -92,6 +94,9 @@ func Read(ctx context.Context, s Target, o Options) (_ *Result, serving []desire
 	c := newReader(s)
 	c.o = o
 	c.readWorkstation(s)
+	if o.Earlier != nil { // the ledger has a later revision by now, so the members would seem to be rolled back
+		c.Ledger = o.Earlier.Evidence.Ledger
+	}
 	callers := make(chan []APIServerReadings, 1)
 	go func() {
 		callers <- ReadAPIServers(ctx, ControlPlane{Cluster: s.Cluster, PKI: o.PKI, IsCopy: o.IsCopy}, s.Callers)
@@ -100,6 +105,12 @@ func Read(ctx context.Context, s Target, o Options) (_ *Result, serving []desire
 	c.each(func(h *Host, to *HostReadings) { to.Facts = readingOf(c.factsOf(h, owner)) })
 	c.noteUnfinished(s.Phase())
 	c.each(func(h *Host, to *HostReadings) {
+		if earlier := o.Earlier.Of(h.Name); earlier.Name != "" && h.Remote != nil {
+			if *to = earlier; to.Sent.State != NotAsked { // only an inspection looks at the location
+				to.Sent = ReadSent(ctx, c.cluster, *h, o.Inspects)
+			}
+			return
+		}
 		if h.Remote != nil {
 			to.Clone = readingOf(c.cloneOf(ctx, h))
 		}

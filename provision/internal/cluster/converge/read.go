@@ -24,6 +24,8 @@ type ReadOptions struct {
 	Unreachable []error
 	// HasFacts says that the facts of the connected hosts are known.
 	HasFacts bool
+	// Earlier is as in collector.Options.
+	Earlier *collector.Result
 	// Compare is collector.Options.Thorough, with the hashes unless NoHashes is set.
 	Compare, NoHashes bool
 	// EtcdPrefix is as in keyusage.Options.
@@ -110,7 +112,7 @@ func (o ReadOptions) forCollector(s *State, own *datasource.Reader) collector.Op
 	read := collector.Options{
 		PKI: s.PKI, IsCopy: s.Copy.Is, Spared: s.BackupBelongsToOriginal(), Thorough: o.Compare, Hashes: o.Compare &&
 			!o.NoHashes, EtcdPrefix: o.EtcdPrefix,
-		Inspects: o.APIServers, NewKubernetes: o.NewKubernetes,
+		Inspects: o.APIServers, NewKubernetes: o.NewKubernetes, Earlier: o.Earlier,
 		Rebuilding: o.Tools != nil, Salvaging: diagnosis.Verb(s.Operation) == diagnosis.Recover,
 		Note: func(text string) { s.Report(engine.Note, "compare keys", "", text) },
 	}
