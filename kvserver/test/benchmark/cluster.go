@@ -18,11 +18,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/sys/unix"
 )
-
-// clockTicks per second is what Linux reports CPU times in, on every
-// architecture Go runs on.
-const clockTicks = 100
 
 // startTimeout allows for the restore of a large store.
 const startTimeout = 30 * time.Minute
@@ -237,19 +234,12 @@ func (c *cluster) stop() error {
 func (c *cluster) cpu() (time.Duration, error) {
 	var sum time.Duration
 	for _, m := range c.members {
-		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", m.process.Process.Pid))
-		if err != nil {
+		var used unix.Timespec
+		clock := int32(^m.process.Process.Pid<<3 | 2) // as clock_getcpuclockid makes it
+		if err := unix.ClockGettime(clock, &used); err != nil {
 			return 0, fmt.Errorf("%w: %w", errMemberDied, err)
 		}
-		// Fields 14 and 15; the second is a name in parentheses.
-		fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
-		for _, field := range fields[11:13] {
-			ticks, err := strconv.ParseInt(field, 10, 64)
-			if err != nil {
-				return 0, err
-			}
-			sum += time.Duration(ticks) * time.Second / clockTicks
-		}
+		sum += time.Duration(used.Nano())
 	}
 	return sum, nil
 }
@@ -257,7 +247,11 @@ func (c *cluster) cpu() (time.Duration, error) {
 // calmDown returns when the members have done what the last load left for later, so that it does not slow down the
 // other server.
 func (c *cluster) calmDown(ctx context.Context) error {
-	const interval, idle, patience = 150 * time.Millisecond, 20 * time.Millisecond, 10 * time.Second
+	return c.awaitLoadBelow(ctx, 150*time.Millisecond, 20*time.Millisecond)
+}
+
+func (c *cluster) awaitLoadBelow(ctx context.Context, interval, idle time.Duration) error {
+	const patience = 10 * time.Second
 	for begun := time.Now(); time.Since(begun) < patience; {
 		before, err := c.cpu()
 		if err != nil {

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"os/exec"
@@ -140,6 +141,12 @@ func run(ctx context.Context, o options) error {
 		return err
 	}
 	results, growth := table{new([]*row), references}, table{new([]*row), references}
+	everything := table{new([]*row), references}
+	wideStep := func(name string, version2 bool) step {
+		return step{name, func(k kind, pass func() error) error {
+			return o.measureWide(ctx, tools.dir, k, version2, everything, pass)
+		}}
+	}
 	with := func(size int, measure func(context.Context, *cluster, *clientv3.Client, table, func() error) error) func(kind, func() error) error {
 		return func(k kind, pass func() error) (err error) {
 			c, err := startCluster(ctx, tools.dir, k, size)
@@ -166,6 +173,7 @@ func run(ctx context.Context, o options) error {
 		"reboot-lists": {{"lists after a reboot", func(k kind, pass func() error) error {
 			return o.measureColdLists(ctx, tools.dir, k, results, pass)
 		}}},
+		"wide":           {wideStep("every request", false), wideStep("every request of version 2", true)},
 		"compaction":     {{"a large compaction", with(3, o.measureCompaction)}},
 		"sick":           sickSteps(ctx, tools.dir, o.sick, results),
 		"rewrites":       {rewritten, rewritten},
@@ -207,7 +215,7 @@ func run(ctx context.Context, o options) error {
 			if steps[part] == nil {
 				return fmt.Errorf("-parts %q: there is no part %q; write some of %s", o.parts, part, strings.Join(slices.Sorted(maps.Keys(steps)), ","))
 			}
-			if !o.wants(rowsOf[part]...) {
+			if !o.wants(rowsOf[part]...) && o.parts != "wide" { // alone, it selects among its own rows
 				continue
 			}
 			for i, step := range steps[part] {
@@ -234,17 +242,25 @@ func run(ctx context.Context, o options) error {
 			return err
 		}
 	}
-	if len(*results.rows)+len(*growth.rows) == 0 {
+	if len(*results.rows)+len(*growth.rows)+len(*everything.rows) == 0 {
 		return fmt.Errorf("-rows %q and -only %q select nothing; docs/performance.md has the names of the rows", o.rows, o.only)
 	}
-	if len(*results.rows) > 0 {
-		if err := results.print(os.Stdout); err != nil {
+	everything.sortWorstFirst()
+	for _, t := range []struct {
+		table
+		inPage string
+		write  func(io.Writer) error
+	}{{results, "table", results.print}, {everything, "summary", everything.printSummary}} {
+		if len(*t.rows) == 0 {
+			continue
+		}
+		if err := t.print(os.Stdout); err != nil {
 			return err
 		}
-	}
-	if o.page != "" {
-		if err := results.writeInto(o.page); err != nil {
-			return err
+		if o.page != "" {
+			if err := writeInto(o.page, t.inPage, t.write); err != nil {
+				return err
+			}
 		}
 	}
 	if len(*growth.rows) == 0 {

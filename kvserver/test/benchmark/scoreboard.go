@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strconv"
@@ -10,7 +11,7 @@ import (
 )
 
 // scoreboard has the parts of make bench. A row is never removed because musterd loses it.
-const scoreboard = "apiserver,store,reboot,compaction,outages"
+const scoreboard = "apiserver,store,reboot,compaction,outages,wide"
 
 // wants reports whether -rows selects one of some rows.
 func (o options) wants(rows ...string) bool {
@@ -35,11 +36,9 @@ func (t table) addFile(file string) error {
 	return nil
 }
 
-// The table of a page is between these lines.
-const tableBegins, tableEnds = "<!-- make bench writes this table -->\n", "<!-- end of the table -->\n"
-
-// writeInto replaces the table of a page.
-func (t table) writeInto(page string) error {
+// writeInto replaces a part of a page, which is between two comments with its name.
+func writeInto(page, name string, write func(io.Writer) error) error {
+	tableBegins, tableEnds := "<!-- make bench writes this "+name+" -->\n", "<!-- end of the "+name+" -->\n"
 	text, err := os.ReadFile(page)
 	if err != nil {
 		return err
@@ -50,7 +49,7 @@ func (t table) writeInto(page string) error {
 		return fmt.Errorf("%s lacks the lines %q and %q", page, tableBegins, tableEnds)
 	}
 	changed := bytes.NewBufferString(before + tableBegins + "\n")
-	if err := t.print(changed); err != nil {
+	if err := write(changed); err != nil {
 		return err
 	}
 	changed.WriteString("\n" + tableEnds + after)

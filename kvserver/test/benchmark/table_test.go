@@ -15,11 +15,12 @@ func TestScoreboardInItsPage(t *testing.T) {
 			results.add("rate", "/s", higherIsBetter, kind, round[i])
 		}
 	}
+	const tableBegins, tableEnds = "<!-- make bench writes this table -->\n", "<!-- end of the table -->\n"
 	page, more := filepath.Join(t.TempDir(), "page.md"), filepath.Join(t.TempDir(), "more")
 	for _, err := range []error{
 		os.WriteFile(page, []byte("before\n"+tableBegins+"old\n"+tableEnds+"after\n"), 0o600),
 		os.WriteFile(more, []byte("status, CPU\tms\treleased\t8\nstatus, CPU\tms\tmusterd\t4\n"), 0o600),
-		results.addFile(more), results.writeInto(page),
+		results.addFile(more), writeInto(page, "table", results.print),
 	} {
 		if err != nil {
 			t.Fatal(err)
