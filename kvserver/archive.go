@@ -25,6 +25,9 @@ func (a Archive) check() error {
 	if a.Every <= 0 || a.Keep <= 0 {
 		return errors.New("--backup-every and --backup-keep must be greater than 0")
 	}
+	if a.KeepDaily < 0 || a.KeepMonthly < 0 {
+		return errors.New("--backup-keep-daily and --backup-keep-monthly must not be negative")
+	}
 	_, err := a.recipient()
 	return err
 }
@@ -60,6 +63,7 @@ func (s *Server) archive(ctx context.Context) error {
 	config := archive.Config{
 		Place: c.Place, Source: s.replica, Linearize: s.replica.Linearize, Every: c.Every, Keep: c.Keep, Recipient: recipient,
 		Dir: filepath.Join(s.config.DataDir, "verify"), DiskRecord: filepath.Join(s.config.DataDir, "backup-disk"), Archived: s.replica.Archived,
+		KeepDaily: c.KeepDaily, KeepMonthly: c.KeepMonthly,
 		Export: etcdsnap.Write, Token: s.config.InitialClusterToken, Name: c.ClusterName,
 		Metrics: archive.NewMetrics(s.metrics.registry), Clock: clockwork.NewRealClock(), Logger: s.config.Logger, Platform: s.config.Platform,
 	}

@@ -180,6 +180,8 @@ type Archive struct {
 	// Every is how often new writes are added, and Keep how long the backup reaches back.
 	Every time.Duration
 	Keep  time.Duration
+	// KeepDaily and KeepMonthly are for how many earlier days and months one snapshot stays.
+	KeepDaily, KeepMonthly int
 	// Recipient is the age public key that encrypts it; empty for no encryption.
 	Recipient string
 	// ClusterName is recorded in the backup. Unless it is empty, no backup begins in a location with that of another cluster.

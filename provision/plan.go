@@ -57,6 +57,7 @@ func planSteps(o Options, s *converge.State) []engine.Step {
 			}
 			if err == nil {
 				s.Plan.Overview = overview(ctx, s, installed)
+				reportRetention(ctx, s, o)
 			}
 			return err
 		}),

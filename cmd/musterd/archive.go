@@ -28,17 +28,20 @@ const archiveHelp = `usage: musterd archive [flags] list URL
        musterd archive [flags] save URL FILE
        musterd archive [flags] probe URL
        musterd archive [flags] --key KEY changes URL FILE
+       musterd archive [flags] --keep DURATION expired URL
 
 list prints the times for which the continuous backup at URL has every state. save writes
 the state at one of these times as a snapshot. probe writes, reads, lists and deletes a
 small object. changes writes the changes of keys to FILE as JSON, with their values: those
 from the newest snapshot on, or from the last one before --at until the next.
+expired counts the objects that a retention would delete now.
 
   --at TIME           the time, such as 2026-12-18T14:05:00Z (default the newest state)
   --history ID        the history, as list prints it, if several clusters have written here
   --key KEY           a key for changes; may be repeated
   --related REGEXP    for the key before it: also say when other keys that match were created and deleted
   --names REGEXP      for changes: also list the keys that match
+  --keep DURATION     the retention for expired, with --keep-daily N and --keep-monthly N
   --endpoint URL      S3-compatible service (default AWS)
   --credentials FILE  keys for the bucket, in the format of ~/.aws/credentials
   --ca FILE           certificate of the S3 service's CA
@@ -60,15 +63,19 @@ func runArchive(ctx context.Context, args []string, stdout io.Writer) error {
 	wanted.addFlags(flags)
 	addPlaceFlags(flags, &place)
 	flags.StringVar(&identity, "identity", "", "")
+	var retention archive.Retention
+	flags.DurationVar(&retention.Keep, "keep", 0, "")
+	flags.IntVar(&retention.Daily, "keep-daily", 0, "")
+	flags.IntVar(&retention.Monthly, "keep-monthly", 0, "")
 	keepFree := flags.Uint64("keep-free", 0, "")
 	err := flags.Parse(args)
 	if errors.Is(err, flag.ErrHelp) {
 		_, err := io.WriteString(stdout, archiveHelp)
 		return err
 	}
-	arguments := map[string]int{"list": 2, "probe": 2, "save": 3, "changes": 3}[flags.Arg(0)]
+	arguments := map[string]int{"list": 2, "expired": 2, "probe": 2, "save": 3, "changes": 3}[flags.Arg(0)]
 	if err == nil && (arguments == 0 || flags.NArg() != arguments || (flags.Arg(0) == "changes") != (len(wanted.keys) > 0)) {
-		err = errors.New("archive needs list URL, save URL FILE, probe URL or --key KEY changes URL FILE")
+		err = errors.New("archive needs list URL, save URL FILE, probe URL, expired URL or --key KEY changes URL FILE")
 	}
 	if err != nil {
 		return usageError{hint.Add(err, "run musterd archive --help")}
@@ -97,6 +104,8 @@ func runArchive(ctx context.Context, args []string, stdout io.Writer) error {
 	switch flags.Arg(0) {
 	case "list":
 		result, err = listSpans(ctx, store)
+	case "expired":
+		result, err = retention.Expired(ctx, store, time.Now())
 	case "probe":
 		probe := place.Probe(ctx)
 		if result = probe; probe.Error != "" {

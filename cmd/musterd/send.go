@@ -44,6 +44,8 @@ It leaves the result in DIR, for muster status. The scheduled snapshots of an et
   --record FILE       cluster.json of the host
   --member URL        client URL of the member, with --cacert, --cert and --key
   --keep DURATION     retention; the newest three snapshots always stay
+  --keep-daily N      also keep the last snapshot of so many earlier days, in UTC
+  --keep-monthly N    and of so many months
   --window DURATION   one snapshot suffices for this time
   --look              send nothing: list the location, and print the result as JSON
   --as-owner-of PATH  write to a directory as the user that owns PATH
@@ -72,6 +74,8 @@ func runSend(ctx context.Context, args []string, stdout io.Writer) error {
 		flags.StringVar(value, name, "", "")
 	}
 	flags.DurationVar(&o.Keep, "keep", 0, "")
+	flags.IntVar(&o.KeepDaily, "keep-daily", 0, "")
+	flags.IntVar(&o.KeepMonthly, "keep-monthly", 0, "")
 	flags.DurationVar(&o.Window, "window", 0, "")
 	looks := flags.Bool("look", false, "")
 	err := flags.Parse(args)

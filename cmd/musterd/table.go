@@ -274,6 +274,8 @@ func (o *options) backupRows() []row {
 			usage: "How large the raft log may grow to keep changes during an outage of the backup location."},
 		{name: "backup-every", value: ownSpan{span{&c.Every}}, usage: "How often new writes are added to the backup."},
 		{name: "backup-keep", value: ownSpan{span{&c.Keep}}, usage: "Retention of the backup, such as 7d."},
+		{name: "backup-keep-daily", value: number[int]{&c.KeepDaily}, usage: "For how many days before that one snapshot stays."},
+		{name: "backup-keep-monthly", value: number[int]{&c.KeepMonthly}, usage: "For how many months before that one snapshot stays."},
 		{name: "backup-recipient", value: text{&c.Recipient}, usage: "age public key that encrypts the backup. Default: no encryption."},
 	}
 }

@@ -87,7 +87,7 @@ func (p Point) Changes(
 	if err := os.RemoveAll(dir); err != nil { // an earlier run was killed
 		return nil, err
 	}
-	if span, _, err := (Point{History: p.History}).resolve(spansOf(series)); err == nil && span.Periodic {
+	if span, _, err := (Point{History: p.History}).resolve(spansOf(series)); err == nil && span.series.periodic {
 		cause := errors.New("the backup of an etcd has only snapshots, and no single changes")
 		return nil, hint.Add(cause, "compare two of them: muster backup diff --keys \"2h ago\" now")
 	}
@@ -117,6 +117,7 @@ func lastBefore(spans []Span, at time.Time) (span Span, position, count int) {
 
 func (r *reading) changes(ctx context.Context, keys []Followed, names *regexp.Regexp, dir string) (*Segment, error) {
 	spans, err := r.point.named(spansOf(r.all))
+	spans = slices.DeleteFunc(spans, func(s Span) bool { return s.Periodic }) // they have no changes
 	s, position, count := lastBefore(spans, r.point.At)
 	if err == nil && count == 0 {
 		err = hint.Add(errors.New("the backup has no earlier snapshot that can be read"), "pass --since with a later time")

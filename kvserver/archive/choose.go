@@ -62,7 +62,8 @@ func (p Point) resolve(all []Span) (Span, time.Time, error) {
 	if !at.IsZero() {
 		i = nearestBefore(last, func(s Span) time.Time { return s.anchor(at).time }, at)
 	}
-	if span := last[i]; !span.Broken || !at.IsZero() && !at.After(span.To) {
+	span := last[i]
+	if !span.Broken || !at.IsZero() && !at.After(span.To) || span.Periodic && span.series.thinned.covers(at) {
 		return span, at, nil
 	}
 	return Span{}, at, gapAfter(last[i], last[i+1:])

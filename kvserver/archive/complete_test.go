@@ -92,7 +92,8 @@ type simulation struct {
 	model  map[string]string
 	writes int
 	// every and keep, unless 0, are the settings of the next leader.
-	every, keep time.Duration
+	every, keep    time.Duration
+	daily, monthly int
 	// stall, unless 0, is how long a round of the next leader may make no progress.
 	stall time.Duration
 	log   testLog
@@ -101,10 +102,12 @@ type simulation struct {
 	step  func(context.Context) error
 }
 
-func newSimulation(t *testing.T) *simulation {
+func newSimulation(t *testing.T) *simulation { return newSimulationSince(t, 365*day) }
+
+func newSimulationSince(t *testing.T, ago time.Duration) *simulation {
 	t.Parallel()
 	servers, client := start(t, func(*kvserver.Config) {}, filepath.Join(t.TempDir(), "data"))
-	s := &simulation{T: t, truth: clockwork.NewFakeClockAt(time.Now().Add(-365 * day)), client: client, model: map[string]string{}}
+	s := &simulation{T: t, truth: clockwork.NewFakeClockAt(time.Now().Add(-ago)), client: client, model: map[string]string{}}
 	s.clock, s.store = &wrongClock{Clock: s.truth}, newFaultyStore(t, s.truth)
 	s.source = datedSource{leader(t, servers).Replica(), map[uint64]time.Time{}}
 	s.elect()
@@ -115,6 +118,7 @@ func newSimulation(t *testing.T) *simulation {
 func (s *simulation) elect() {
 	config := archive.Config{
 		Place: s.store.place, Source: s.source, Export: etcdsnap.Write, Every: cmp.Or(s.every, time.Second), Keep: cmp.Or(s.keep, reach), Clock: s.clock,
+		KeepDaily: s.daily, KeepMonthly: s.monthly,
 		Metrics: archive.NewMetrics(prometheus.NewRegistry()), Logger: slog.New(slog.NewTextHandler(io.MultiWriter(s.Output(), &s.log), nil)),
 	}
 	if s.key != nil {

@@ -11,6 +11,7 @@
 //	SERIES/sums-LAST.json.zst                    sizes and checksums; the newest are in the head
 //	SERIES/unusable-NAME                         marks an object whose checksum is wrong
 //	SERIES/verified-TIME                         records the last verification
+//	SERIES/thinned-INDEX-TIME                    before that entry, only single snapshots were kept
 //
 // TERM is the term of the last entry, TIME is in nanoseconds since 1970. Encrypted objects end
 // in .age. Only the head is ever written again. Only snapshots and logs have keys and values,

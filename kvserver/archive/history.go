@@ -40,7 +40,8 @@ type Span struct {
 	Endpoints   string         `json:"endpoints,omitempty"`
 	Token       string         `json:"token,omitempty"`
 	ClusterName string         `json:"clusterName,omitempty"`
-	// Periodic reports that the span has only the states of its snapshots, which the hosts of an etcd have sent.
+	// Periodic reports that the span has only the states of its snapshots, which the hosts of an etcd have
+	// sent, or the retention has left.
 	Periodic bool `json:"periodic,omitempty"`
 
 	series  *series
@@ -51,7 +52,7 @@ type Span struct {
 func (s Span) Stored() (all []report.Stored) {
 	for _, o := range s.objects[:s.Snapshots] {
 		stored := report.Stored{Name: o.name, History: s.History, Time: o.time, Size: o.size}
-		if s.Periodic {
+		if s.series.periodic {
 			stored.Revision = int64(o.last)
 		}
 		all = append(all, stored)
@@ -149,7 +150,7 @@ func (s *series) spans() []Span {
 	if s.periodic {
 		return []Span{s.periodicSpan()}
 	}
-	logs := slices.DeleteFunc(slices.Clone(s.objects), func(o object) bool { return o.snapshot || o.unreadable })
+	logs := slices.DeleteFunc(slices.Clone(s.objects), func(o object) bool { return o.snapshot || o.unreadable || o.last <= s.thinned.index })
 	// Of the logs that begin at one entry, the longest is the upload that has succeeded.
 	slices.SortStableFunc(logs, func(a, b object) int { return cmp.Or(cmp.Compare(a.first, b.first), cmp.Compare(b.last, a.last)) })
 	var all []Span
@@ -157,7 +158,12 @@ func (s *series) spans() []Span {
 		if !o.snapshot || o.unreadable {
 			continue
 		}
-		if len(all) == 0 || o.last > all[len(all)-1].Index {
+		if s.thinned.has(o) {
+			if len(all) == 0 {
+				all = append(all, Span{Cluster: s.cluster(), History: s.name, Periodic: true, series: s})
+			}
+			all[0].Index, all[0].Term = o.last, o.term
+		} else if len(all) == 0 || o.last > all[len(all)-1].Index {
 			span := Span{Cluster: s.cluster(), History: s.name, Index: o.last, Term: o.term, series: s}
 			for ; len(logs) > 0 && logs[0].first <= span.Index+1; logs = logs[1:] {
 				if logs[0].last > span.Index {

@@ -169,7 +169,7 @@ func TestPruningSparesOtherHistories(t *testing.T) {
 	for _, o := range objects {
 		names = append(names, o.name)
 	}
-	got := expired(names, all, objects[4])
+	_, got := expired(names, all, objects[4])
 	if want := []string{objects[2].name, headName("b.1"), objects[3].name}; !slices.Equal(got, want) {
 		t.Errorf("deleted %q, want %q", got, want)
 	}

@@ -35,18 +35,21 @@ func (u *uploader) prune(ctx context.Context, own, newest string) error {
 		return err
 	}
 	l.fill(all)
-	var whole []object
-	stored := map[string]time.Time{}
-	for _, o := range all[at].objects {
-		if o.name == newest || o.snapshot && l.isProven(ctx, all[at], o) {
-			whole, stored[o.name] = append(whole, o), l.entries[o.name].Modified
+	retention := Retention{Keep: u.Keep, Daily: u.KeepDaily, Monthly: u.KeepMonthly}
+	d := retention.ofContinuous(ctx, l, all, all[at], newest, u.Clock.Now())
+	if err := u.deleteAll(ctx, d.snapshots); err != nil {
+		return err
+	}
+	for _, name := range d.marks {
+		if err := u.store.Put(ctx, name, strings.NewReader("thinned\n")); err != nil {
+			return fmt.Errorf("write %s: %w", name, err)
 		}
 	}
-	base, ok := horizon(whole, stored, u.Clock.Now(), u.Keep)
-	if !ok {
-		return nil
-	}
-	for _, name := range expired(l.names, all, base) {
+	return u.deleteAll(ctx, d.others)
+}
+
+func (u *uploader) deleteAll(ctx context.Context, names []string) error {
+	for _, name := range names {
 		if err := cmp.Or(ctx.Err(), u.store.Delete(ctx, name)); err != nil {
 			return fmt.Errorf("delete %s: %w", name, err)
 		}
@@ -54,25 +57,41 @@ func (u *uploader) prune(ctx context.Context, own, newest string) error {
 	return nil
 }
 
-// expired returns the objects before the oldest snapshot to keep: those of its own history, and
-// of the histories that a restore has replaced by it. Any other history may be the only backup
+func (r Retention) ofContinuous(ctx context.Context, l listing, all []*series, own *series, newest string, now time.Time) deletion {
+	var whole []object
+	stored := map[string]time.Time{}
+	for _, o := range own.objects {
+		if o.name == newest || o.snapshot && !own.thinned.has(o) && l.isProven(ctx, own, o) {
+			whole, stored[o.name] = append(whole, o), l.entries[o.name].Modified
+		}
+	}
+	base, ok := horizon(whole, stored, now, r.Keep)
+	if !ok {
+		return deletion{}
+	}
+	ours, old := expired(l.names, all, base)
+	return r.spare(ctx, l, ours, old, now)
+}
+
+// expired returns the objects before the oldest snapshot to keep, and their series: those of its own
+// history, and of the histories that a restore has replaced by it. Any other history may be the only backup
 // of its data, and stays.
-func expired(names []string, all []*series, base object) []string {
+func expired(names []string, all []*series, base object) (ours []*series, old []string) {
 	spans := spansOf(all)
 	at := slices.IndexFunc(spans, func(s Span) bool { return s.series.name == base.cluster })
 	if at < 0 {
-		return nil
+		return nil, nil
 	}
 	history, head := spans[at].History, spans[at].series.head
-	var old []string
 	for _, s := range all {
-		ours := slices.ContainsFunc(spans, func(span Span) bool {
+		isOurs := slices.ContainsFunc(spans, func(span Span) bool {
 			replaced := !span.Replaced.IsZero() && head != nil && slices.Contains(head.Replaces, span.Cluster)
 			return span.series == s && (span.History == history || replaced)
 		})
-		if !ours {
+		if !isOurs {
 			continue
 		}
+		ours = append(ours, s)
 		if s.name == base.cluster {
 			old = append(old, before(names, base)...)
 			continue
@@ -91,7 +110,7 @@ func expired(names []string, all []*series, base object) []string {
 			}
 		}
 	}
-	return old
+	return ours, old
 }
 
 // before returns the objects of a series that a snapshot makes unnecessary. Snapshots come first:

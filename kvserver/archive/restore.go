@@ -31,7 +31,7 @@ type State struct {
 	// Earlier is a state some minutes before, from which the rate of writes follows. It is zero if no
 	// entry follows the snapshot.
 	Earlier Moment `json:"earlier,omitzero"`
-	// Periodic is as in Span. Time is then that of the snapshot, and Index is 0.
+	// Periodic is as in Span. Time is then that of the snapshot. Index is 0 for one of an etcd.
 	Periodic bool `json:"periodic,omitempty"`
 
 	next Moment // replaces Earlier when it is earlierBy old
@@ -69,7 +69,7 @@ func (r *reading) restore(ctx context.Context, dir string, use func(*machine.Mac
 			return nil, err
 		}
 		snapshot := span.leadingTo(at)[0]
-		state := &State{Cluster: span.Cluster, History: span.History, Time: snapshot.time, Index: snapshot.last}
+		state := &State{Cluster: span.Cluster, History: span.History, Time: snapshot.time, Index: snapshot.last, Periodic: span.Periodic}
 		err = withSnapshot(ctx, r.store, snapshot, dir, r.identities, func(m *machine.Machine) error {
 			r.sound[snapshot.name] = true
 			if err := r.reach(state, m); err != nil {
@@ -268,7 +268,7 @@ func (p Point) Save(ctx context.Context, store Store, file string, identities []
 		return nil, err
 	}
 	span, at, err := p.resolve(spansOf(all))
-	if err == nil && span.Periodic {
+	if err == nil && span.series.periodic {
 		return span.savePeriodic(ctx, store, at, file, identities)
 	}
 	return newReading(store, all, p, identities).restore(ctx, work, func(m *machine.Machine) error {

@@ -29,6 +29,8 @@ type Sender struct {
 	Place Place
 	// Keep is the retention. Hosts whose snapshots are less than Window apart send only one of them.
 	Keep, Window time.Duration
+	// KeepDaily and KeepMonthly are as in Retention.
+	KeepDaily, KeepMonthly int
 	// Name, Token, Replaces and Endpoints are as in the head of a series.
 	Name, Token         string
 	Replaces, Endpoints []string
@@ -251,18 +253,13 @@ func (r *sending) prune(ctx context.Context, series string) error {
 			storeTime = e.Modified
 		}
 	}
-	isOlder := func(o object, age time.Duration) bool {
-		return r.snapshot.Time.Sub(o.time) > age && (storeTime.IsZero() || storeTime.Sub(l.entries[o.name].Modified) > age)
-	}
 	all, parts := l.periodicSeries()
 	// Some stores list an object while another host still sends it.
-	old := slices.DeleteFunc(parts, func(o object) bool { return o.name != r.tried && !isOlder(o, abandonedAge) })
+	old := slices.DeleteFunc(parts, func(o object) bool {
+		return o.name != r.tried && !l.isOlder(o, abandonedAge, r.snapshot.Time, storeTime)
+	})
 	for _, s := range all {
-		for _, o := range s.objects[:max(0, len(s.objects)-keptSnapshots)] {
-			if isOlder(o, r.Keep) {
-				old = append(old, o)
-			}
-		}
+		old = append(old, Retention{r.Keep, r.KeepDaily, r.KeepMonthly}.ofPeriodic(l, s, r.snapshot.Time, storeTime)...)
 	}
 	for _, o := range old {
 		if err := r.store.Delete(ctx, o.name); err != nil {
@@ -274,6 +271,26 @@ func (r *sending) prune(ctx context.Context, series string) error {
 		return fmt.Errorf("remove the unfinished uploads: %w", err)
 	}
 	return nil
+}
+
+func (l listing) isOlder(o object, age time.Duration, now, storeTime time.Time) bool {
+	return now.Sub(o.time) > age && (storeTime.IsZero() || storeTime.Sub(l.entries[o.name].Modified) > age)
+}
+
+// ofPeriodic returns the snapshots to delete.
+func (r Retention) ofPeriodic(l listing, s *series, now, storeTime time.Time) (old []object) {
+	var all []candidate
+	for i, o := range s.objects {
+		expired := i < len(s.objects)-keptSnapshots && l.isOlder(o, r.Keep, now, storeTime)
+		all = append(all, candidate{o, l.entries[o.name].Modified, expired, true})
+	}
+	kept := r.kept(all, now)
+	for _, c := range all {
+		if c.expired && !kept[c.name] {
+			old = append(old, c.object)
+		}
+	}
+	return old
 }
 
 // abandonedUpload is longer than abandonedAge, because a large snapshot can take hours on a slow link.

@@ -19,6 +19,7 @@ type series struct {
 	head    *head    // nil if it has none that can be read
 	// periodic reports the scheduled snapshots of an etcd.
 	periodic bool
+	thinned  thinned
 }
 
 // cluster returns the ID of the cluster, in hexadecimal.
@@ -106,6 +107,7 @@ func readSeries(ctx context.Context, store Store, names []string) (all []*series
 			return nil, err
 		}
 	}
+	readThinned(names, all)
 	return all, nil
 }
 

@@ -28,7 +28,9 @@ var errPaused = errors.New("the last snapshot has failed, and the next one is no
 // snapshotDue is also true for a last snapshot in the future, which a wrong clock has dated.
 func (u *uploader) snapshotDue() bool {
 	period := min(snapshotAge, max(u.Keep/snapshotsInReach, listEvery*u.Every))
-	return u.Clock.Now().Sub(u.next.chain[0].time).Abs() >= period ||
+	now, last := u.Clock.Now(), u.next.chain[0].time
+	dayHasNone := u.KeepDaily > 0 && now.UTC().Format(time.DateOnly) != last.UTC().Format(time.DateOnly)
+	return now.Sub(last).Abs() >= period || dayHasNone ||
 		u.next.logged >= max(snapshotLog, u.Source.Machine().Space().Size())
 }
 

@@ -97,6 +97,9 @@ func (l listing) trimEnds(ctx context.Context, s *series) {
 	for again := true; again && ctx.Err() == nil; {
 		again = false
 		for _, span := range s.spans() {
+			if span.Periodic { // the retention has chosen whole ones
+				continue
+			}
 			for _, o := range []object{span.objects[0], span.objects[span.Snapshots-1], span.objects[len(span.objects)-1]} {
 				if !checked[o.name] && l.isPart(ctx, s, o) {
 					s.objects[slices.Index(s.objects, o)].unreadable, again = true, true

@@ -45,6 +45,8 @@ type Config struct {
 	Every time.Duration
 	// Keep is how long the archive reaches back.
 	Keep time.Duration
+	// KeepDaily and KeepMonthly are as in Retention.
+	KeepDaily, KeepMonthly int
 	// Dir is a directory for the data that is restored to verify the archive. It is created
 	// and deleted.
 	Dir string

@@ -73,7 +73,8 @@ type Span struct {
 	Token string `json:"token,omitempty"`
 	// ClusterName is that of the inventory. Releases before 0.11.0 record none.
 	ClusterName string `json:"clusterName,omitempty"`
-	// Periodic reports that the span has only the states of its snapshots, which the hosts of an etcd have sent.
+	// Periodic reports that the span has only the states of its snapshots, which the hosts of an etcd have
+	// sent, or the retention has left.
 	Periodic bool `json:"periodic,omitempty"`
 }
 

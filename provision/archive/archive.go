@@ -43,7 +43,7 @@ type State struct {
 	History  string    `json:"history,omitempty"`
 	// Earlier is a state some minutes before; zero if musterd does not tell one.
 	Earlier Moment `json:"earlier,omitzero"`
-	// Periodic reports a scheduled snapshot of an etcd. Time is then that of the snapshot.
+	// Periodic reports a scheduled snapshot of an etcd, or one that the retention has left. Time is then that of the snapshot.
 	Periodic bool `json:"periodic,omitempty"`
 }
 
@@ -87,6 +87,13 @@ func (r Reader) Catalog(ctx context.Context) (spans []Span, stored []Stored, err
 		spans, stored = append(spans, l.Span), append(stored, l.Stored...)
 	}
 	return spans, stored, err
+}
+
+// Expired counts the objects that a retention would delete now.
+func (r Reader) Expired(ctx context.Context, keep time.Duration, daily, monthly int) (objects int, err error) {
+	flags := []string{"--keep", keep.String(), "--keep-daily", fmt.Sprint(daily), "--keep-monthly", fmt.Sprint(monthly)}
+	err = r.run(ctx, &objects, flags, "expired", "")
+	return objects, err
 }
 
 // SaveOf saves the state at a time as a snapshot. A zero time is the newest state, and the zero span is any history.

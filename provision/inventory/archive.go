@@ -22,7 +22,7 @@ var regionShape = regexp.MustCompile(`^[\w.-]+$`)
 func (d *document) checkArchive(c *Cluster) {
 	b := c.Backup
 	if !d.given("backup.to") {
-		for _, key := range append([]string{"endpoint", "credentials", "every", "reach"}, bucketKeys...) {
+		for _, key := range append([]string{"endpoint", "credentials", "every", "reach", "keepDaily", "keepMonthly"}, bucketKeys...) {
 			if f := join("backup", key); d.given(f) {
 				d.problem(f, "belongs to a continuous backup, which has no location", "write to: s3://BUCKET/PREFIX beside it")
 			}
@@ -36,6 +36,8 @@ func (d *document) checkArchive(c *Cluster) {
 	if f := "backup.reach"; d.given(f) && b.Reach < Lifetime(time.Hour) {
 		d.warn(f, fmt.Sprintf("%s is less than an hour, and older states are deleted", b.Reach), "for a month, write 30d")
 	}
+	d.checkKept("backup.keepDaily", b.KeepDaily)
+	d.checkKept("backup.keepMonthly", b.KeepMonthly)
 	if d.given("backup.credentials") {
 		d.readStoreKeys(b)
 	} else if f := "backup.profile"; d.given(f) {
@@ -43,6 +45,12 @@ func (d *document) checkArchive(c *Cluster) {
 	}
 	if f := "backup.ca"; d.given(f) {
 		d.readStoreCA(b, f)
+	}
+}
+
+func (d *document) checkKept(field string, number int) {
+	if number < 0 || number > maxBackups {
+		d.problem(field, fmt.Sprintf("%d is not a valid number of snapshots", number), fmt.Sprintf("write a number from 0 to %d", maxBackups))
 	}
 }
 

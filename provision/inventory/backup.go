@@ -62,6 +62,11 @@ type Backup struct {
 	Every Lifetime `yaml:"every,omitempty" json:"every,omitempty"`
 	// Reach is the retention at the backup location. Defaults to 1w.
 	Reach Lifetime `yaml:"reach,omitempty" json:"reach,omitempty"`
+	// KeepDaily is for how many days beyond reach the location keeps the last snapshot
+	// of each, in UTC. Days without a snapshot do not count. Defaults to 0.
+	KeepDaily int `yaml:"keepDaily,omitempty" json:"keepDaily,omitempty"`
+	// KeepMonthly is the same for months. Defaults to 0.
+	KeepMonthly int `yaml:"keepMonthly,omitempty" json:"keepMonthly,omitempty"`
 	// Recipient is the public key (age or SSH) that encrypts the continuous backup and the
 	// snapshots. Defaults to no encryption.
 	Recipient string `yaml:"recipient,omitempty" json:"recipient,omitempty"`

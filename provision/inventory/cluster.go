@@ -116,9 +116,10 @@ type Cluster struct {
 	// the inventory of muster demo. Only they may share loopback addresses.
 	Practice bool `yaml:"practice,omitempty" json:"practice,omitempty"`
 
-	dir      string
-	doc      *document // that it was read from
-	siblings []*Cluster
+	dir       string
+	doc       *document // that it was read from
+	siblings  []*Cluster
+	selection *Selection
 }
 
 // Siblings are the clusters of other documents in the same file that have the

@@ -36,6 +36,7 @@ func FieldOfFlag(flag string) string {
 		"auto-tls", "peer-auto-tls":
 		return "pki"
 	case "backup-to", "backup-endpoint", "backup-credentials", "backup-every", "backup-keep", "backup-recipient",
+		"backup-keep-daily", "backup-keep-monthly",
 		"backup-ca", "backup-region", "backup-addressing", "backup-proxy":
 		return "backup"
 	case "config-file", "version", "check-start", "force-new-cluster", "restore-snapshot", "restore-id", "restore-replaces",

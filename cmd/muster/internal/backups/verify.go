@@ -122,7 +122,7 @@ func (b Opened) gap(cluster *inventory.Cluster) error {
 		reach = cmp.Or(cluster.Backup.Reach, reach)
 	}
 	spans := slices.SortedFunc(slices.Values(b.State.Spans), func(a, b archive.Span) int { return cmp.Compare(b.Index, a.Index) })
-	if len(spans) < 2 || !spans[1].Broken || b.State.Time.Sub(spans[0].From) > reach.Duration() {
+	if len(spans) < 2 || !spans[1].Broken || spans[1].Periodic || b.State.Time.Sub(spans[0].From) > reach.Duration() {
 		return nil
 	}
 	return hint.Add(fmt.Errorf("the continuous backup has a gap from %s to %s; its newest state can be restored", spans[1].To.Add(time.Second-1).Local().Format(ZonedFormat), spans[0].From.Local().Format(ZonedFormat)),

@@ -3,6 +3,7 @@ package desired
 import (
 	"maps"
 	"path"
+	"strconv"
 
 	"muster/kvserver/report"
 	"muster/provision/inventory"
@@ -38,6 +39,8 @@ func archiveArguments(cluster *inventory.Cluster, pkiDir string) []templates.Arg
 		{Flag: "backup-recipient", Value: b.Recipient},
 		{Flag: "backup-every", Value: b.Every.Duration().String()},
 		{Flag: "backup-keep", Value: b.Reach.Duration().String()},
+		{Flag: "backup-keep-daily", Value: unlessZero(b.KeepDaily)},
+		{Flag: "backup-keep-monthly", Value: unlessZero(b.KeepMonthly)},
 	} {
 		if a.Value != "" {
 			args = append(args, a)
@@ -50,6 +53,13 @@ func archiveArguments(cluster *inventory.Cluster, pkiDir string) []templates.Arg
 		args = append(args, templates.Argument{Flag: "backup-ca", Value: path.Join(pkiDir, archiveCA)})
 	}
 	return args
+}
+
+func unlessZero(number int) string {
+	if number == 0 {
+		return ""
+	}
+	return strconv.Itoa(number)
 }
 
 // archiveVariables tell the server whose backup it writes.

@@ -48,6 +48,8 @@ func sendFor(cluster *inventory.Cluster, h inventory.Host, at places) *templates
 		{Flag: "cert", Value: in(healthcheck + ".crt")},
 		{Flag: "key", Value: in(healthcheck + ".key")},
 		{Flag: "keep", Value: b.Reach.Duration().String()},
+		{Flag: "keep-daily", Value: unlessZero(b.KeepDaily)},
+		{Flag: "keep-monthly", Value: unlessZero(b.KeepMonthly)},
 		{Flag: "window", Value: window.String()},
 		{Flag: "endpoint", Value: b.Endpoint},
 		{Flag: "region", Value: b.Region},
