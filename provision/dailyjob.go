@@ -34,9 +34,12 @@ type dailyJob struct {
 	seen    *collector.Result
 	earlier diagnosis.Findings
 	looks   int
+	// lookedAt is the begin of the latest look.
+	lookedAt time.Time
 }
 
 func (l *dailyJob) look(ctx context.Context, s *converge.State, unreachable []error, hasFacts bool) error {
+	l.lookedAt = time.Now()
 	status, seen, err := examine(ctx, s, l.o, unreachable, hasFacts)
 	if err != nil {
 		return err
@@ -74,10 +77,10 @@ func (l *dailyJob) isNew(f diagnosis.Finding) bool {
 	return !known
 }
 
-// confirm looks again until each finding was seen twice. The pause is the time that members get to become ready.
+// confirm looks again until each finding was seen twice. Looks begin as far apart as members get to become ready.
 func (l *dailyJob) confirm(ctx context.Context) error {
 	for l.looks < mostLooks && slices.ContainsFunc(l.findings(), l.isNew) {
-		if err := clock.Pause(ctx, l.o.readyTimeout(l.cluster)); err != nil {
+		if err := clock.Pause(ctx, l.o.readyTimeout(l.cluster)-time.Since(l.lookedAt)); err != nil {
 			return err
 		}
 		if err := l.lookAgain(ctx); err != nil {
@@ -131,6 +134,9 @@ func (l *dailyJob) reportFindings() {
 		l.warn(StatusStep, diagnosis.Cluster, l.status.Verdict.Text, true)
 	}
 	l.report(problems)
+	if last, found := l.status.Suspect(time.Now()); found && len(problems) > 0 {
+		l.warn(StatusStep, diagnosis.Cluster, last.Text(), false)
+	}
 	l.report(slices.DeleteFunc(l.lasting(), func(f diagnosis.Finding) bool { return !f.Warning }))
 }
 

@@ -100,7 +100,11 @@ func execOn(ctx context.Context, h *engine.Host, command remote.Command) ExecRes
 		return out
 	}
 	command.Functions += "PATH=$PATH:" + cmp.Or(h.Server.ProgramDir, desired.OtherProgramDir) + "\n"
+	h.BeginRecord(ctx) // muster cannot know whether the command changes something
 	result, err := h.Remote.Run(ctx, command)
+	if err != nil {
+		h.RecordFailure()
+	}
 	out.Seconds = result.Elapsed.Seconds()
 	var failed *remote.CommandError
 	switch {

@@ -37,6 +37,8 @@ type Status struct {
 	APIServers []APIServerStatus `json:"apiServers,omitempty"`
 	// Changes are those on the machines that the findings concern, the most likely cause first.
 	Changes []MachineChange `json:"changes,omitempty"`
+	// Operations are the last five that have changed hosts, the newest first. They are missing in the result of an operation.
+	Operations []Operation `json:"operations,omitempty"`
 }
 
 // MachineChange is a difference on a machine since it last worked.
@@ -198,6 +200,7 @@ func statusOf(s *converge.State, found *collector.Result) *Status {
 	status.Healthy = !failed
 	v := diagnosis.VerdictOf(s.Cluster.Name, found.Observation, found.Findings)
 	status.Verdict = &Verdict{Writes: string(v.Writes), Kubernetes: string(v.Kubernetes), Voters: v.Voters, Serving: v.Serving, MayFail: v.MayFail, Text: v.Text}
+	status.Operations = operationsOn(s.Hosts)
 	status.Backups = backupStatusOf(found)
 	status.Backups.addSnapshots(found, status.ClusterID)
 	return &status

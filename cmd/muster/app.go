@@ -98,6 +98,10 @@ type app struct {
 	log       *slog.Logger
 	logSink   io.Closer
 	events    *events // nil without --events
+
+	// partOf and cluster are set in the app for one of several clusters, which leaves keys and prompts to that of the command.
+	partOf  *fleet
+	cluster *inventory.Cluster
 }
 
 // start checks the common flags and opens the log. It runs before every

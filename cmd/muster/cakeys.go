@@ -23,6 +23,9 @@ const (
 
 // caKeys returns how to decrypt the keys in the certificate directory. It asks for a passphrase only once.
 func (a *app) caKeys(ctx context.Context) pki.Keys {
+	if a.partOf != nil {
+		return a.partOf.caKeys(ctx)
+	}
 	keys := pki.Keys{IdentityFile: a.caIdentity, IdentityPassphrase: a.identityPassphrase(ctx)}
 	if keys.IdentityFile == "" {
 		keys.IdentityFile = os.Getenv(identityVariable)

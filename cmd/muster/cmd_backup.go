@@ -18,6 +18,7 @@ import (
 	"muster/cmd/muster/internal/usage"
 	"muster/pki"
 	"muster/provision"
+	"muster/provision/inventory"
 	"muster/provision/snapshot"
 	"muster/templates/shellword"
 )
@@ -103,10 +104,16 @@ func (a *app) backup(ctx context.Context, args []string, keep int, unencrypted b
 	if keep < 0 {
 		return usage.Error(fmt.Errorf("invalid --keep %d", keep), "use a number of snapshots, or 0 to keep all")
 	}
-	cluster, err := a.loadInventory()
-	if err != nil {
-		return err
+	r := routine{run: func(ctx context.Context, a *app, cluster *inventory.Cluster) error {
+		return a.backupOne(ctx, cluster, args, keep, unencrypted)
+	}}
+	if len(args) > 0 && snapshot.PlaceFor(args[0], keep).File != "" {
+		r.forOne = "the file " + args[0]
 	}
+	return a.runRoutine(ctx, r)
+}
+
+func (a *app) backupOne(ctx context.Context, cluster *inventory.Cluster, args []string, keep int, unencrypted bool) error {
 	place := snapshot.Place{Dir: provision.BackupDir(cluster), Keep: keep}
 	if len(args) > 0 {
 		place = snapshot.PlaceFor(args[0], keep)

@@ -39,7 +39,10 @@ A place that cannot be read is named; the exit code is 1 unless that is a host.`
 			if len(args) > 0 {
 				source.File = args[0]
 			}
-			return a.listBackups(cmd.Context(), source)
+			return a.runRoutine(cmd.Context(), routine{
+				options: []inventory.Option{inventory.WithoutSSH()}, forOne: source.File,
+				run: func(ctx context.Context, a *app, c *inventory.Cluster) error { return a.listBackups(ctx, c, source) },
+			})
 		},
 	}
 	return cmd
@@ -57,11 +60,7 @@ type backupList struct {
 	Unread string `json:"unread,omitempty"`
 }
 
-func (a *app) listBackups(ctx context.Context, source backups.Source) error {
-	cluster, err := a.loadInventory(inventory.WithoutSSH())
-	if err != nil {
-		return err
-	}
+func (a *app) listBackups(ctx context.Context, cluster *inventory.Cluster, source backups.Source) error {
 	place, err := source.Place(cluster)
 	if err != nil && source.File != "" {
 		return err
@@ -231,7 +230,7 @@ func spanRow(cluster *inventory.Cluster, s archive.Span, withHistory bool) strin
 		row += "\t" + backups.HistoryTitle(cluster, s)
 	}
 	switch {
-	case s.Broken:
+	case s.Broken && !s.Periodic:
 		row += "\tthen a gap"
 	case !s.Replaced.IsZero():
 		row += "\treplaced by a restore"

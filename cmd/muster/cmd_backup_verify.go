@@ -44,7 +44,15 @@ etcd instead, and compares the hash in the same way.`,
 			if len(args) > 0 {
 				source.File = args[0]
 			}
-			return a.verifyBackup(cmd.Context(), flags, source)
+			r := routine{flags: flags, options: []inventory.Option{inventory.WithoutSSH()}, forOne: source.File}
+			if source.History != "" {
+				r.forOne = "--history"
+			}
+			r.flags.concurrency = 1 // each cluster needs memory and disk space of this machine
+			r.run = func(ctx context.Context, a *app, c *inventory.Cluster) error {
+				return a.verifyBackup(ctx, c, flags, source)
+			}
+			return a.runRoutine(cmd.Context(), r)
 		},
 	}
 	cmd.Flags().StringVar(&flags.binaryDir, "binary-dir", "", "restore with musterd-linux-ARCH from this directory")
@@ -53,11 +61,7 @@ etcd instead, and compares the hash in the same way.`,
 	return cmd
 }
 
-func (a *app) verifyBackup(ctx context.Context, flags operationFlags, source backups.Source) error {
-	cluster, err := a.loadInventory(inventory.WithoutSSH())
-	if err != nil {
-		return err
-	}
+func (a *app) verifyBackup(ctx context.Context, cluster *inventory.Cluster, flags operationFlags, source backups.Source) error {
 	o := a.options(ctx, flags, nil)
 	choice, err := source.OrNewest(ctx, cluster, o)
 	for _, note := range choice.Notes {

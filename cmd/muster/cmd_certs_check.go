@@ -14,6 +14,7 @@ import (
 
 	"muster/cmd/muster/internal/certificates"
 	"muster/provision"
+	"muster/provision/inventory"
 )
 
 func newCertsCheckCommand(c certs) *cobra.Command {
@@ -26,20 +27,18 @@ and as served on every port of every member. It prints the subject, the issuer,
 the expiry date and all problems. It changes nothing. The exit code is 1 if there
 is a problem.`,
 		Args: noArguments,
-		RunE: func(cmd *cobra.Command, _ []string) error { return c.check(cmd.Context()) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return c.runRoutine(cmd.Context(), routine{run: checkCertificates})
+		},
 	}
 }
 
-func (c certs) check(ctx context.Context) error {
-	cluster, err := c.loadInventory()
+func checkCertificates(ctx context.Context, a *app, cluster *inventory.Cluster) error {
+	check, err := provision.CheckCertificates(ctx, cluster, a.options(ctx, operationFlags{}, nil))
 	if err != nil {
 		return err
 	}
-	check, err := provision.CheckCertificates(ctx, cluster, c.options(ctx, operationFlags{}, nil))
-	if err != nil {
-		return err
-	}
-	if err := c.print.Document(check, func(w io.Writer) { printCertificates(w, check) }); err != nil {
+	if err := a.print.Document(check, func(w io.Writer) { printCertificates(w, check) }); err != nil {
 		return err
 	}
 	if !check.OK {

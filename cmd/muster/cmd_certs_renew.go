@@ -12,6 +12,7 @@ import (
 	"muster/cmd/muster/internal/hostname"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
+	"muster/provision/inventory"
 )
 
 func newCertsRenewCommand(c certs) *cobra.Command {
@@ -56,10 +57,16 @@ func (c certs) renew(ctx context.Context, flags operationFlags, which provision.
 	if err := flags.check(); err != nil {
 		return err
 	}
-	cluster, err := c.loadInventory()
-	if err != nil {
-		return err
+	r := routine{flags: flags, run: func(ctx context.Context, a *app, cluster *inventory.Cluster) error {
+		return certs{a}.renewOne(ctx, cluster, flags, which)
+	}}
+	if which.Host != "" {
+		r.forOne = "--host"
 	}
+	return c.runRoutine(ctx, r)
+}
+
+func (c certs) renewOne(ctx context.Context, cluster *inventory.Cluster, flags operationFlags, which provision.Renewal) error {
 	names := hostNames(cluster)
 	which.Host = hostname.Of(which.Host, cluster)
 	if which.Host != "" && !slices.Contains(names, which.Host) {

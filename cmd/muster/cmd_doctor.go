@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/provision"
+	"muster/provision/inventory"
 	"muster/provision/onhost/probe"
 )
 
@@ -44,18 +45,18 @@ It changes nothing. For its measurements it copies musterctl to a temporary
 directory on hosts that do not have it, and removes it afterwards. The exit code
 is 1 if there is a problem.`,
 		Args: noArguments,
-		RunE: func(cmd *cobra.Command, _ []string) error { return a.doctor(cmd.Context(), flags) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return a.runRoutine(cmd.Context(), routine{flags: flags, run: func(ctx context.Context, a *app, c *inventory.Cluster) error {
+				return a.doctor(ctx, c, flags)
+			}})
+		},
 	}
 	cmd.Flags().StringVar(&flags.binaryDir, "binary-dir", "", "measure with musterctl-linux-ARCH from this directory")
 	cmd.Flags().StringVar(&flags.etcdPrefix, "etcd-prefix", "", etcdPrefixUsage)
 	return cmd
 }
 
-func (a *app) doctor(ctx context.Context, flags operationFlags) error {
-	cluster, err := a.loadInventory()
-	if err != nil {
-		return err
-	}
+func (a *app) doctor(ctx context.Context, cluster *inventory.Cluster, flags operationFlags) error {
 	checkup, err := provision.Doctor(ctx, cluster, a.options(ctx, flags, &plainReporter{out: a.err}))
 	if err != nil {
 		return err

@@ -43,7 +43,8 @@ is also 1 if no kube-apiserver can write, or Kubernetes has lost its objects.
 VERSION is the release of musterd, or of etcd.
 
 -o wide adds the IDs and endpoints of the members, the state of raft, and when each
-member has last read all of its values (VERIFIED). -o yaml has the same content as -o json.
+member has last read all of its values (VERIFIED), and the last five operations
+that have changed the hosts. -o yaml has the same content as -o json.
 
 --watch repeats the query, without the kube-apiservers and the keys, until it is
 interrupted. -o html writes a web page with the members, the output of muster top,
@@ -122,6 +123,9 @@ func (a *app) printStatus(w io.Writer, s provision.Status) {
 		fmt.Fprintln(w)
 		printTable(w, t)
 	}
+	if a.wide {
+		printOperations(w, s.Operations)
+	}
 	printUsage(w, s)
 	printRelaysAndBackup(w, s)
 	printProblems(w, s)
@@ -136,7 +140,9 @@ func printRelaysAndBackup(w io.Writer, s provision.Status) {
 	}
 }
 
+// printMachineChanges prints what may have caused the problems.
 func printMachineChanges(w io.Writer, s provision.Status) {
+	printSuspect(w, s)
 	if lines := changeLines(s.Changes, time.Now()); len(lines) > 0 {
 		fmt.Fprintf(w, "\n%s\n", strings.Join(lines, "\n"))
 	}

@@ -51,7 +51,11 @@ func (f *fleet) close() {
 
 // optionsFor returns the options of an operation on one of the clusters.
 func (f *fleet) optionsFor(ctx context.Context, c *inventory.Cluster) provision.Options {
-	o := f.options(ctx, f.flags, f.reporter)
+	return f.optionsWith(ctx, f.flags, f.reporter, c)
+}
+
+func (f *fleet) optionsWith(ctx context.Context, flags operationFlags, r reporter, c *inventory.Cluster) provision.Options {
+	o := f.options(ctx, flags, r)
 	o.Fleet = f.Fleet
 	if o.Reporter != nil {
 		o.Reporter = adviceReporter{f.completer(true, c), inCluster{c.Name, o.Reporter}}
@@ -274,6 +278,9 @@ func (a *app) statusFleet(ctx context.Context, flags operationFlags, clusters []
 			a.printStatus(w, s)
 			fmt.Fprintln(w)
 		}
+		for _, s := range all {
+			fmt.Fprintf(w, "%s: %s\n", s.Cluster, statusVerdict(s))
+		}
 	}); err != nil {
 		return err
 	}
@@ -281,6 +288,13 @@ func (a *app) statusFleet(ctx context.Context, flags operationFlags, clusters []
 		return &fleetError{ctx.Err(), "not healthy", names, len(clusters)}
 	}
 	return nil
+}
+
+func statusVerdict(s provision.Status) string {
+	if s.Verdict != nil {
+		return s.Verdict.Text
+	}
+	return verdictOf(errors.New(s.Problem))
 }
 
 // showPlan prints the plan before it is applied.

@@ -108,6 +108,9 @@ func (p *readyTimeout) String() string {
 // options returns the options of an operation from the command line. Prompts end
 // with the context.
 func (a *app) options(ctx context.Context, f operationFlags, r reporter) provision.Options {
+	if a.partOf != nil {
+		return a.partOf.optionsWith(ctx, f, r, a.cluster)
+	}
 	d, isDialog := r.(*dialog)
 	o := provision.Options{
 		SSH:            remote.Options{Log: a.log, ConnectTimeout: a.connectTimeout, Sudo: a.sudoPassword(ctx), Kept: f.kept, Masters: &a.masters},

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"runtime/debug"
 	"slices"
+	"strconv"
 
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
@@ -62,6 +63,11 @@ func changesMembers(tx *bbolt.Tx, log []*raftpb.Entry) bool {
 
 // votersIn returns 0 if the members cannot be read. Their keys are their IDs in hexadecimal.
 func votersIn(tx *bbolt.Tx, own string) (voters int, votes bool) {
+	// Before 3.5.20, a promoted member can stay a learner in that list. raft has its own since 3.5.
+	var ofRaft struct{ Voters []uint64 }
+	if meta := tx.Bucket([]byte("meta")); meta != nil && json.Unmarshal(meta.Get([]byte("confState")), &ofRaft) == nil && len(ofRaft.Voters) > 0 {
+		return len(ofRaft.Voters), slices.ContainsFunc(ofRaft.Voters, func(id uint64) bool { return strconv.FormatUint(id, 16) == own })
+	}
 	members := tx.Bucket([]byte("members"))
 	if members == nil {
 		return 0, false

@@ -59,7 +59,7 @@ type trust struct {
 	fingerprint string // pinned in the inventory; only revoked keys of the rest count then
 	userFiles   []string
 	globalFiles []string
-	revoked     string   // file of revoked keys
+	revoked     []string // files of revoked keys
 	command     []string // prints more lines for known_hosts
 	alias       string   // the host's name in known_hosts, if it is another one
 	algorithms  []string // in the order of preference
@@ -123,8 +123,8 @@ func (c *hostKeyCheck) verifyPinned(ctx context.Context, key ssh.PublicKey) erro
 	if ssh.FingerprintSHA256(plain) != c.hop.trust.fingerprint {
 		return c.notPinned(present(plain))
 	}
-	if c.hop.trust.revoked != "" {
-		if err := c.checkRevoked(ctx, key); err != nil {
+	for _, file := range c.hop.trust.revoked {
+		if err := c.checkRevoked(ctx, file, key); err != nil {
 			return err
 		}
 	}
@@ -270,8 +270,8 @@ func sameKey(a, b ssh.PublicKey) bool { return bytes.Equal(a.Marshal(), b.Marsha
 // verifyKnown decides as ssh does without a terminal.
 func (c *hostKeyCheck) verifyKnown(ctx context.Context, addr net.Addr, key ssh.PublicKey) error {
 	t := c.hop.trust
-	if t.revoked != "" {
-		if err := c.checkRevoked(ctx, key); err != nil {
+	for _, file := range t.revoked {
+		if err := c.checkRevoked(ctx, file, key); err != nil {
 			return err
 		}
 	}
@@ -350,10 +350,9 @@ func validFor(cert *ssh.Certificate, host string) error {
 
 const revokedHint = "remove the old host key on the host's console and create a new one with ssh-keygen -A"
 
-// checkRevoked searches the file of RevokedHostKeys: a list of public keys, or a binary
+// checkRevoked searches a file of RevokedHostKeys: a list of public keys, or a binary
 // one that ssh-keygen reads. A file that cannot be read refuses all hosts, as for ssh.
-func (c *hostKeyCheck) checkRevoked(ctx context.Context, key ssh.PublicKey) error {
-	file := c.hop.trust.revoked
+func (c *hostKeyCheck) checkRevoked(ctx context.Context, file string, key ssh.PublicKey) error {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return hint.Add(fmt.Errorf("read RevokedHostKeys: %w", err), "correct RevokedHostKeys in the SSH configuration")

@@ -170,8 +170,16 @@ func (d *Dialer) hop(ctx context.Context, t Target, defaultUser string) (hop, se
 	case s.is("stricthostkeychecking", acceptNew):
 		h.trust.policy = acceptNew
 	}
-	if file := s.get("revokedhostkeys"); file != "" && !strings.EqualFold(file, "none") {
-		h.trust.revoked = tokens.file(file)
+	for _, line := range s["revokedhostkeys"] { // since OpenSSH 10.3 there can be several files
+		words := strings.Split(line, " ")
+		for i, word := range words {
+			words[i] = tokens.file(word)
+		}
+		for _, file := range splitFiles(strings.Join(words, " "), tokens.home) {
+			if file != "" && !strings.EqualFold(file, "none") {
+				h.trust.revoked = append(h.trust.revoked, file)
+			}
+		}
 	}
 	if command := s.get("knownhostscommand"); command != "" && !strings.EqualFold(command, "none") {
 		words, err := shell.Fields(command, os.Getenv)

@@ -298,6 +298,7 @@ func (s *supervisor) properties(name string) map[string]string {
 	} else {
 		p["Description"] = u.service.Description
 		p["User"], p["Group"], p["Type"] = u.service.User, u.service.Group, u.service.Type
+		p["Restart"] = u.service.Restart
 	}
 	if err == nil && sha256.Sum256(data) != u.sum {
 		p["NeedDaemonReload"] = "yes"

@@ -28,8 +28,9 @@ type APIServerHost struct {
 // APIServerReadings is the reading of such a machine.
 type APIServerReadings struct {
 	Name       string
-	APIServers Reading[[]diagnosis.APIServer] `json:",omitzero"`
-	StaticPods Reading[[]diagnosis.StaticPod] `json:",omitzero"`
+	APIServers Reading[[]diagnosis.APIServer]  `json:",omitzero"`
+	StaticPods Reading[[]diagnosis.StaticPod]  `json:",omitzero"`
+	Endpoint   Reading[diagnosis.KubeEndpoint] `json:",omitzero"`
 	// Keys is asked for only if the inventory has kubernetes.saveKeys.
 	Keys Reading[[]diagnosis.KubernetesKeys] `json:",omitzero"`
 
@@ -45,7 +46,7 @@ func ReadAPIServers(ctx context.Context, owner ControlPlane, callers []APIServer
 		all.Go(func() {
 			read[i] = APIServerReadings{Name: c.Name, APIServers: readingOf(c.read(ctx, owner))}
 			if !owner.IsCopy && read[i].APIServers.State == Present {
-				read[i].StaticPods = readingOf(c.readStaticPods(ctx))
+				c.readKubeadm(ctx, &read[i])
 			}
 			if kubekeys.Wanted(owner.Cluster) && !owner.IsCopy && read[i].APIServers.State == Present {
 				read[i].Keys = readingOf(c.compareKeys(ctx, owner, &read[i]))

@@ -79,6 +79,7 @@ func (c *reader) factsOf(h *Host, owner Owner) (to diagnosis.Host, err error) {
 	if f.Guard.Refuses && path.Base(f.Guard.Target) == "member.json" {
 		to.Guard = diagnosis.Guard{Link: h.Want.Paths.Guard, Owner: h.Want.Account.User + ":" + h.Want.Account.Group, EtcdData: f.EtcdData}
 	}
+	to.ReadOnlyRoot = f.Restrictions.Config.ReadOnly
 	to.NewDataDir, to.Joined, to.Restarts = h.NewDataDir, f.Record.Joined, f.Unit.Restarts
 	for name, file := range f.Files {
 		switch path.Base(name) {

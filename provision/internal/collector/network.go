@@ -6,14 +6,41 @@ import (
 	"errors"
 	"path"
 	"slices"
+	"sync"
+	"sync/atomic"
 
 	"muster/provision/internal/diagnosis"
+	"muster/provision/onhost/pathprobe"
 )
 
-// findClosedPorts tries the peer ports between running members, unless all of these serve.
+// doubtPeerPorts lets sshd open one connection between all members that serve, which is cheaper than the probe.
+// It stores the positions of the hosts for each one that fails: those of the members may be older than a firewall rule.
+func (c *reader) doubtPeerPorts(ctx context.Context, seen *Result, doubted *sync.Map) bool {
+	var found atomic.Bool
+	var tries []func()
+	for i, from := range seen.Hosts {
+		for j, to := range seen.Hosts {
+			if i == j || !from.Running || !to.Running || to.InstalledPeerURL == "" {
+				continue
+			}
+			tries = append(tries, func() {
+				result, err := (&Prober{Host: c.hosts[i].Remote}).try(ctx, pathprobe.Try{Address: path.Base(to.InstalledPeerURL)})
+				if err != nil || result.Outcome != pathprobe.Works {
+					doubted.Store([2]int{i, j}, true)
+					found.Store(true)
+				}
+			})
+		}
+	}
+	together(tries...)
+	return found.Load()
+}
+
+// findClosedPorts tries the peer ports between running members, if one of these does not serve, or a first try has failed.
 func (c *reader) findClosedPorts(ctx context.Context, seen *Result) {
 	suspect := func(h diagnosis.Host) bool { return h.Running && !h.Member.Serves }
-	if !slices.ContainsFunc(seen.Hosts, suspect) {
+	var doubted sync.Map
+	if !slices.ContainsFunc(seen.Hosts, suspect) && (!c.o.Inspects || !c.doubtPeerPorts(ctx, seen, &doubted)) {
 		return
 	}
 	listens := func(i int) bool {
@@ -22,6 +49,9 @@ func (c *reader) findClosedPorts(ctx context.Context, seen *Result) {
 		}
 		at := seen.Hosts[i].InstalledPeerURL
 		err := through(c.hosts[i]).listens(ctx, at)
+		if err != nil && seen.Hosts[i].Member.Serves && isBound(c.hosts[i].Facts, at) { // a firewall may refuse, or the member has just stopped
+			return through(c.hosts[i]).listens(ctx, c.hosts[i].Serving.ClientURL) == nil
+		}
 		return err == nil || (errors.Is(err, errNoConnection) && isBound(c.hosts[i].Facts, at)) // a firewall can also drop the host's own packets
 	}
 	open := make([]bool, len(c.hosts))
@@ -35,12 +65,13 @@ func (c *reader) findClosedPorts(ctx context.Context, seen *Result) {
 		var tries []func()
 		var prober *Prober
 		for j, other := range seen.Hosts {
-			if i == j || !open[j] || !suspect(seen.Hosts[i]) && !suspect(other) {
+			_, failed := doubted.Load([2]int{i, j})
+			if i == j || !open[j] || !suspect(seen.Hosts[i]) && !suspect(other) && !failed {
 				continue
 			}
 			port := Port{
 				Name: other.Name, Address: path.Base(other.InstalledPeerURL), Host: c.hosts[j].Remote, Networked: len(c.hosts[j].Facts.Network.Addresses) > 0,
-				Serves: !other.Starting && !seen.Hosts[i].Starting,
+				Serves: !other.Starting && !seen.Hosts[i].Starting, Listens: failed,
 			}
 			tries = append(tries, func() {
 				// The port is checked again: a member that fails at start listens for a moment.

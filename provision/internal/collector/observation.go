@@ -20,6 +20,9 @@ func (e Evidence) observe() *Result {
 	for _, c := range e.Callers {
 		r.APIServers = append(r.APIServers, c.APIServers.Value...)
 		r.StaticPods = append(r.StaticPods, c.StaticPods.Value...)
+		if c.Endpoint.State == Present {
+			r.KubeEndpoints = append(r.KubeEndpoints, c.Endpoint.Value)
+		}
 		r.KubernetesKeys = append(r.KubernetesKeys, c.Keys.Value...)
 	}
 	r.useWorkstation()
@@ -74,6 +77,7 @@ func (r *Result) listGaps() {
 	for _, c := range e.Callers {
 		gap(r, c.Name, diagnosis.KubeAPIServer, c.APIServers)
 		gap(r, c.Name, diagnosis.StaticPods, c.StaticPods)
+		gap(r, c.Name, diagnosis.ControlPlaneEndpoint, c.Endpoint)
 		gap(r, c.Name, diagnosis.ControlPlaneKeys, c.Keys)
 	}
 	gap(r, diagnosis.Cluster, diagnosis.Certificates, e.Certificates)

@@ -25,6 +25,8 @@ type Port struct {
 	Networked bool
 	// Echoes reports a stand-in, which sends Name in one line, and then all that it receives. Serves reports a member.
 	Echoes, Serves bool
+	// Listens reports that the port is known to be open, although its own host may be refused, too.
+	Listens bool
 	// OfClient leaves the source address to the kernel, as a kube-apiserver does.
 	OfClient bool
 	// SlowLookup, unless it is nil, is called if the name takes long.
@@ -74,7 +76,7 @@ func (p *Prober) faultOf(ctx context.Context, to Port) (_ diagnosis.PathFault, d
 	if onlyLoopback && p.Host != to.Host && to.Networked {
 		return diagnosis.NameForLoopback, result.Found[0].Unmap().String(), nil
 	}
-	dependsOnMember := result.Outcome == pathprobe.Refused || result.Outcome == pathprobe.Stalled || result.Certificate != nil
+	dependsOnMember := result.Outcome == pathprobe.Refused && !to.Listens || result.Outcome == pathprobe.Stalled || result.Certificate != nil
 	if to.Echoes || !dependsOnMember {
 		if result.Error != "" && len(result.Found) > 0 {
 			result.Error += fmt.Sprintf("; the name is %s there", result.Found[0].Unmap())

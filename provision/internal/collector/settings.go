@@ -32,14 +32,22 @@ type Settings struct {
 	command, variables []string
 }
 
-// settingsScript prints the command line of the process $2, and the drop-ins of the unit $1.
+// settingsScript prints the command line of the process $2, and the drop-ins and Restart= of the unit $1.
 const settingsScript = `cat "/proc/$2/cmdline" 2>/dev/null
 [ -n "$1" ] || exit 0
-files=$(systemctl show -p DropInPaths "$1") || exit
-for file in ${files#DropInPaths=}; do
-	printf '\nmuster drop-in %s\n' "$file"
-	[ ! -e "$file" ] || cat "$file" || exit
-done`
+shown=$(systemctl show -p DropInPaths -p Restart "$1") || exit
+restart=
+for word in $shown; do
+	case $word in
+	Restart=*) restart=${word#Restart=} ;;
+	*/*)
+		file=${word#DropInPaths=}
+		printf '\nmuster drop-in %s\n' "$file"
+		[ ! -e "$file" ] || cat "$file" || exit
+		;;
+	esac
+done
+printf '\nmuster restart %s' "$restart"`
 
 func readSettings(ctx context.Context, cluster *inventory.Cluster, h *Host, trial *Reading[[]string]) (Settings, error) {
 	unit := h.unit()
@@ -108,6 +116,7 @@ func (s *Settings) findOtherData(ctx context.Context, h *Host) error {
 // compareSettings reads the output of settingsScript. Another release of muster sets other flags by
 // itself, so the flags of its unit count only as far as both have them.
 func compareSettings(output string, installed, wanted []string, sameRelease bool) (s Settings, err error) {
+	output, s.Restart, _ = strings.Cut(output, "\nmuster restart ")
 	parts := strings.Split(output, "\nmuster drop-in ")
 	var variables []string
 	var override, variablesFile string
@@ -123,6 +132,9 @@ func compareSettings(output string, installed, wanted []string, sameRelease bool
 		for _, setting := range settings {
 			if words, err := templates.SplitWords(setting.Value); err == nil && setting.Name == "Service/Environment" {
 				s.variables = append(s.variables, words...)
+			}
+			if setting.Name == "Service/Restart" {
+				s.RestartFile = file
 			}
 			for _, name := range serverVariable.FindAllString(setting.Value, -1) { // a value can be a secret
 				variables, variablesFile = append(variables, name+" is set"), file

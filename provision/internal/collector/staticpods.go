@@ -35,6 +35,9 @@ type Node struct {
 	// Name is that in Kubernetes; empty if no static pod has been started.
 	Name string
 	Pods []StaticPod
+
+	// server is the URL in admin.conf.
+	server string
 }
 
 // StaticPod is a pod of a Node.
@@ -81,6 +84,9 @@ func parseNode(parts []part) (n Node) {
 		}
 	}
 	n.Now = unixTime(texts["now"])
+	if words := strings.Fields(texts["server"]); len(words) == 2 { // with several clusters it is no file of kubeadm
+		n.server = strings.Trim(words[1], `"'`)
+	}
 	for dir := range strings.FieldsSeq(texts["logs"]) {
 		n.addProcesses(dir, texts["mounts"])
 	}
@@ -159,38 +165,43 @@ func (n *Node) addProcesses(dir, mounts string) {
 	}
 }
 
-var refusedPod = regexp.MustCompile(` pod="([^"/]+)/([^"]+)"`)
+// refusedPod matches in both formats of the kubelet's log: text and JSON.
+var refusedPod = regexp.MustCompile(` pod="(?<namespace>[^"/]+)/(?<name>[^"]+)"|"pod":\{"name":"(?<name>[^"]+)","namespace":"(?<namespace>[^"]+)"`)
 
 func (n *Node) subjectOf(l logLine) *StaticPod {
-	match := refusedPod.FindStringSubmatch(l.text)
+	match := refusedPod.FindStringSubmatchIndex(l.text)
 	if match == nil {
 		return nil
 	}
-	p := n.named(match[1], match[2])
-	if p != nil && n.Name != "" && match[2] != p.Name+"-"+n.Name { // a pod from the API, such as etcd-backup-28731
+	namespace, name, _ := strings.Cut(string(refusedPod.ExpandString(nil, "${namespace}/${name}", l.text, match)), "/")
+	p := n.named(namespace, name)
+	if p != nil && n.Name != "" && name != p.Name+"-"+n.Name { // a pod from the API, such as etcd-backup-28731
 		return nil
 	}
 	return p
 }
 
-var refusalNoise = regexp.MustCompile(` (podUID|operation)="[^"]*"`)
+var refusalNoise = regexp.MustCompile(` (podUID|operation)="[^"]*"|,"(podUID|operation)":"[^"]*"|"ts":[\d.]+,`)
 
 func refusalIn(l logLine) diagnosis.Quote {
 	l.text = refusalNoise.ReplaceAllString(l.text, "")
 	return diagnosis.Quote{Source: "the kubelet", Time: l.time, Line: l.message()}
 }
 
-// readStaticPods returns those for which status has something to say.
-func (c APIServerHost) readStaticPods(ctx context.Context) (noted []diagnosis.StaticPod, err error) {
+// readKubeadm reads the static pods for which status has something to say, and tries the controlPlaneEndpoint.
+func (c APIServerHost) readKubeadm(ctx context.Context, to *APIServerReadings) {
+	var node Node
 	host, err := c.Connect(ctx)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		node, err = ReadNode(ctx, host, time.Time{})
 	}
-	node, err := ReadNode(ctx, host, time.Time{})
+	var noted []diagnosis.StaticPod
 	for _, p := range node.Pods {
 		if p.Machine = c.Name; p.Refusal.Line != "" || len(p.Copies) > 0 {
 			noted = append(noted, p.StaticPod)
 		}
 	}
-	return noted, err
+	if to.StaticPods = readingOf(noted, err); node.server != "" {
+		to.Endpoint = readingOf(tryEndpoint(ctx, host, c.Name, node.server))
+	}
 }

@@ -72,3 +72,15 @@ func TestWhatKeepsAKubeletFromTheImage(t *testing.T) {
 		}
 	}
 }
+
+func TestRefusalInAJSONLog(t *testing.T) {
+	node := parseNode([]part{
+		{"manifest", "/m/etcd.yaml\n1\n{metadata: {name: etcd, namespace: kube-system}, spec: {containers: [{name: c}]}}"},
+		{"refusals", `2027-01-04T18:00:00.123456+00:00 n1 kubelet[7]: {"ts":1799085600123.4,"caller":"lifecycle/predicate.go:191",` +
+			`"msg":"Failed to admit pod","v":0,"pod":{"name":"etcd-n1","namespace":"kube-system"},"err":"no room"}` + "\n"},
+	})
+	const want = `{"msg":"Failed to admit pod","v":0,"pod":{"name":"etcd-n1","namespace":"kube-system"},"err":"no room"}`
+	if got := node.Pods[0].Refusal.Line; got != want {
+		t.Errorf("the refusal is %q", got)
+	}
+}

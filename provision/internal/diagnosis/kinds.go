@@ -62,6 +62,9 @@ const (
 	AuthDenied          Code = "auth-denied"
 	SlowProcessor       Code = "slow-processor"
 	SecondManifest      Code = "second-manifest"
+	ReadOnlyRoot        Code = "read-only-root"
+	RestartOff          Code = "restart-off"
+	EndpointDead        Code = "endpoint-dead"
 	SystemDiskFull      Code = "system-disk-full"
 	AccessRemains       Code = "access-remains"
 	RotationUnfinished  Code = "rotation-unfinished"
@@ -203,8 +206,9 @@ func table() []rule {
 		}},
 		{find: (*diagnosis).closedPorts, repair: true, kinds: []Kind{
 			{Code: PortClosed, Alerts: []string{"MusterNoLeader"},
-				Cause: "A host cannot use the peer port of another one: its name is unknown or loopback there, a firewall refuses or drops the connection, large packets are lost, or another machine answers.",
-				Fix:   "as the finding says"},
+				Cause: "A host cannot use the peer port of another one: its name is unknown or loopback there, a firewall refuses or drops the connection, large packets are lost, or another machine answers. " +
+					"This is a warning while the open connections last.",
+				Fix: "as the finding says"},
 		}},
 		{find: (*diagnosis).denied, repair: true, kinds: []Kind{
 			{Code: AuthDenied, Alerts: []string{"MusterBackupOld"},
@@ -384,6 +388,21 @@ func table() []rule {
 			{Code: InstallationDiffers, Effects: ShowsChanges,
 				Cause: "A file or a timer of the installation is missing, changed or not in effect. This is a warning. `doctor` also reports mixed versions, and half an installation.",
 				Fix:   "`apply`"},
+		}},
+		{find: (*diagnosis).readOnlyRoots, kinds: []Kind{
+			{Code: ReadOnlyRoot,
+				Cause: "The file system of `/etc` is read-only, usually after an error of the disk. The next renewal will fail. This is a warning.",
+				Fix:   "Repair the disk, and mount it writable."},
+		}},
+		{find: (*diagnosis).noRestarts, kinds: []Kind{
+			{Code: RestartOff,
+				Cause: "A drop-in keeps systemd from starting the member again after a crash. This is a warning.",
+				Fix:   "Delete `Restart=` there."},
+		}},
+		{find: (*diagnosis).deadEndpoints, kinds: []Kind{
+			{Code: EndpointDead,
+				Cause: "A kube-apiserver is ready, but no control-plane node reaches one at the `controlPlaneEndpoint`. This is a warning.",
+				Fix:   "Repair the load balancer, the virtual IP or the DNS name."},
 		}},
 		{find: (*diagnosis).newDataDirs, kinds: []Kind{
 			{Code: DataDirChanged,

@@ -17,7 +17,8 @@ type Observation struct {
 	APIServers     []APIServer
 	KubernetesKeys []KubernetesKeys
 	// StaticPods are those beside the kube-apiservers that are refused, or have several manifests.
-	StaticPods []StaticPod `json:",omitzero"`
+	StaticPods    []StaticPod    `json:",omitzero"`
+	KubeEndpoints []KubeEndpoint `json:",omitzero"`
 	// Use is read with the kube-apiservers. Partial reports that Kubernetes works without this cluster.
 	Use     Reading[StoreUse]
 	Partial bool
@@ -140,6 +141,8 @@ type Host struct {
 	// other fields but Member are empty then.
 	Unreachable, UnreachableHint string
 	NoLogin                      NoLogin `json:"-"`
+	// ReadOnlyRoot is about the file system of /etc.
+	ReadOnlyRoot bool `json:",omitzero"`
 	// Unprivileged says that muster cannot see the files of the host.
 	Unprivileged bool
 	// ClockOffset is how much the clock certainly differs from that of the workstation.
@@ -251,6 +254,8 @@ type Settings struct {
 	Edited bool `json:",omitzero"`
 	// DataDir is another directory with data, which DataDirFile gives to the member.
 	DataDir, DataDirFile string `json:",omitzero"`
+	// Restart is that setting of systemd, and RestartFile the last drop-in that has it.
+	Restart, RestartFile string `json:",omitzero"`
 }
 
 // Condition is how well a member works. A figure is zero if it is unknown.

@@ -95,6 +95,9 @@ func (d *diagnosis) closedPaths() (all []closedPath) {
 				What:   fmt.Sprintf("%s listens at %s, but %s cannot connect to it", to.Name, to.InstalledPeerURL, h.Name),
 				Remedy: "allow these connections in the firewalls on and between the hosts, and check internalAddress in the inventory",
 			}}
+			if c.Warning = h.Member.Serves && to.Member.Serves; c.Warning {
+				c.What = fmt.Sprintf("%s can open no new connection to %s at %s, which it needs after a restart", h.Name, to.Name, to.InstalledPeerURL)
+			}
 			if at := slices.IndexFunc(h.Paths, func(p Path) bool { return p.To == to.Name }); at >= 0 {
 				p := h.Paths[at]
 				c.What, c.Remedy = c.What+": "+p.Cause(), p.Fix()

@@ -111,12 +111,16 @@ func (r *Run) beforeOperation(ctx context.Context) error {
 	return nil
 }
 
-// BeforeChange runs the hooks of a host that is about to be changed.
+// BeforeChange runs the hooks of a host that is about to be changed, and begins its record.
 func (h *Host) BeforeChange(ctx context.Context) error {
 	if h.controller != nil {
 		return h.controller.BeforeChange(ctx)
 	}
-	return h.hooks.change.do(func() error { return h.run.hook(ctx, before+"host", h) })
+	if err := h.hooks.change.do(func() error { return h.run.hook(ctx, before+"host", h) }); err != nil {
+		return err
+	}
+	h.BeginRecord(ctx)
+	return nil
 }
 
 // BeforeUpgrade runs the hooks of a host whose programs are about to be replaced.

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"sync"
 
 	"muster/provision/internal/etcd/connpool"
 	"muster/provision/internal/host/actual"
@@ -42,6 +43,7 @@ type Host struct {
 	lock       *heldLock
 	step       string // the key of the current one, for events
 	hooks      hostHooks
+	recording  sync.Once
 }
 
 // Move is the directory to which the data of a member is to be moved.

@@ -46,7 +46,12 @@ func (r *Run) Lock(ctx context.Context) error {
 
 // holder describes this run to a second one.
 func holder(operation string) string {
-	name := "somebody"
+	name, machine := operator()
+	return fmt.Sprintf("%s@%s, muster %s, process %d, since %s", name, machine, operation, os.Getpid(), time.Now().Format(time.RFC3339))
+}
+
+func operator() (name, machine string) {
+	name = "somebody"
 	if u, err := user.Current(); err == nil {
 		name = u.Username
 	}
@@ -54,7 +59,7 @@ func holder(operation string) string {
 	if err != nil {
 		machine = "an unnamed machine"
 	}
-	return fmt.Sprintf("%s@%s, muster %s, process %d, since %s", name, machine, operation, os.Getpid(), time.Now().Format(time.RFC3339))
+	return name, machine
 }
 
 func (h *Host) takeLock(ctx context.Context, who, id string) error {

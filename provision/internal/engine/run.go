@@ -30,6 +30,7 @@ type Run struct {
 	changes    atomic.Int64
 	progressed atomic.Pointer[time.Time]
 	hooks      hookState
+	record     record
 }
 
 // AddHosts adds a Host for each controller and each machine with a kube-apiserver.

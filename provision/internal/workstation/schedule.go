@@ -45,15 +45,32 @@ func RenewalAdvice(cluster *inventory.Cluster) string {
 	if cluster.PKI.External {
 		return "have your CA sign the requests of muster certs csr in time, and install the certificates with muster certs renew"
 	}
-	return "on a machine that is always on, and has " + strings.Join(needsOfJob(cluster), ", ") + ", add this line with crontab -e: " +
-		cronLine(Program(), cluster, "certs", "renew", "--quiet")
+	job := cluster.Selection()
+	if job == nil {
+		job = &inventory.Selection{Files: []string{inventoryPath(cluster)}, Names: []string{cluster.Name}, Clusters: []*inventory.Cluster{cluster}}
+	}
+	var needs []string
+	for _, c := range job.Clusters {
+		needs = append(needs, slices.DeleteFunc(needsOfJob(c), func(need string) bool { return slices.Contains(needs, need) })...)
+	}
+	return "on a machine that is always on, and has " + strings.Join(needs, ", ") + ", add this line with crontab -e: " + cronLine(job)
 }
 
-// cronLine makes every line that muster prints for cron. cron has another directory and PATH than
+// cronLine runs as often as the shortest lifetime needs. cron has another directory and PATH than
 // the operator, and ends a command at a percent sign.
-func cronLine(program string, cluster *inventory.Cluster, args ...string) string {
-	words := slices.Concat([]string{program}, args, []string{"-f", inventoryPath(cluster), "--cluster", cluster.Name})
-	return scheduleFor(cluster.PKI.LeafLifetime.Duration()) + " " + strings.ReplaceAll(shellword.Join(words...), "%", `\%`)
+func cronLine(job *inventory.Selection) string {
+	words := []string{Program(), "certs", "renew", "--quiet"}
+	for _, file := range job.Files {
+		words = append(words, "-f", file)
+	}
+	if len(job.Names) > 0 {
+		words = append(words, "--cluster", strings.Join(job.Names, ","))
+	}
+	var lifetimes []time.Duration
+	for _, c := range job.Clusters {
+		lifetimes = append(lifetimes, c.PKI.LeafLifetime.Duration())
+	}
+	return scheduleFor(slices.Min(lifetimes)) + " " + strings.ReplaceAll(shellword.Join(words...), "%", `\%`)
 }
 
 func inventoryPath(cluster *inventory.Cluster) string {

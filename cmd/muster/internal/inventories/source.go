@@ -60,7 +60,27 @@ func (s Source) Read(opts ...inventory.Option) ([]*inventory.Cluster, []inventor
 	}
 	all, err = s.selectClusters(all)
 	provision.RecallNames(all)
+	if isDirectory := !slices.Contains(s.Files, files[0]); err == nil && (len(all) > 1 || isDirectory) {
+		err = s.bind(all)
+	}
 	return all, warnings, err
+}
+
+// bind tells the clusters how they were named. A job could not read standard input again.
+func (s Source) bind(clusters []*inventory.Cluster) error {
+	if slices.Contains(s.Files, StandardInput) {
+		return nil
+	}
+	selection := inventory.Selection{Names: s.Selected, Clusters: clusters}
+	for _, name := range s.Files {
+		path, err := filepath.Abs(name)
+		if err != nil {
+			return fmt.Errorf("find the path of the inventory: %w", err)
+		}
+		selection.Files = append(selection.Files, path)
+	}
+	selection.Bind()
+	return nil
 }
 
 func (s Source) readInventory(name string, opts ...inventory.Option) ([]*inventory.Cluster, []inventory.Warning, error) {

@@ -1,7 +1,7 @@
 # shellcheck disable=SC2030,SC2031 # each function has its own variables
 image_id() (
 	case $(image_tool) in
-	podman) unshare -m podman images --no-trunc -q "$1" ;;
+	podman) unshare -m podman images --no-trunc -q "$1" | cut -d : -f 2 ;; # CRI-O gives the kubelet the ID without sha256:
 	*)
 		list=$(image_ctr images ls)
 		digest=$(echo "$list" | grep -F "$1 " | grep -oE ' sha256:[0-9a-f]+ ') || exit 0

@@ -9,6 +9,7 @@ while [ $# -gt 1 ]; do
 	fi
 	shift
 done
+part server && grep -E '^ *server: ' /etc/kubernetes/admin.conf 2>/dev/null
 part logs && ls -1 /var/log/pods 2>/dev/null
 part mounts && grep -hosE '/[0-9a-f]{32}/containers/[^/]+/' /proc/[0-9]*/mountinfo
 journal() { journalctl -q -u kubelet --no-pager -o short-iso-precise "$@" 2>/dev/null; }

@@ -82,6 +82,8 @@ type Facts struct {
 	Restoring Restoring
 	// Adoption is set on a host whose etcd somebody else had installed.
 	Adoption Adoption
+	// Operations are the last ones, the oldest first.
+	Operations []Operation `json:",omitempty"`
 	// RestartPending says that an earlier run changed what the member uses
 	// and did not come to restarting it.
 	RestartPending bool
@@ -278,6 +280,8 @@ func (f *Facts) addText(kind, value string) {
 		file := f.Files[path]
 		file.SHA256 = sum
 		f.Files[path] = file
+	case "operation":
+		f.addOperation(value)
 	case "restart":
 		f.RestartPending, f.Serving = true, parseEndpoints(value)
 	default:

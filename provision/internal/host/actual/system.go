@@ -108,5 +108,6 @@ func (f *Facts) addSystem(kind, value string) {
 
 func parseDirRestrictions(value string) DirRestrictions {
 	options, closed, _ := strings.Cut(value, "|")
-	return DirRestrictions{ReadOnly: strings.Contains(options, ",ro,"), NoExec: strings.Contains(options, ",noexec,"), Closed: closed}
+	readOnly := strings.Contains(options, ",ro,") || strings.Contains(options, ",emergency_ro,") // ext4 after an error, since Linux 6.15
+	return DirRestrictions{ReadOnly: readOnly, NoExec: strings.Contains(options, ",noexec,"), Closed: closed}
 }

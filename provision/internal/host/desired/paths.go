@@ -8,6 +8,8 @@ type Paths struct {
 	// Record, Restoring and Adoption are what the host remembers; see package
 	// observed.
 	Record, Restoring, Adoption string
+	// Operations has the last runs that have changed the cluster.
+	Operations string
 	// Guard is a link into the data of a member that has run; see package startguard.
 	Guard string
 	// Environment is read by the unit, if it is there.
@@ -30,6 +32,7 @@ func pathsOf(instance string) Paths {
 		Record:        path.Join(config, "cluster.json"),
 		Restoring:     path.Join(config, "restore.json"),
 		Adoption:      path.Join(config, "adopted.json"),
+		Operations:    path.Join(config, "operations.jsonl"),
 		Guard:         path.Join(config, "member-data"),
 		Environment:   path.Join(config, "restore.env"),
 		RestartMark:   suffixed("/run/muster", instance) + ".restart",

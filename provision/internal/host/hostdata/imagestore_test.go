@@ -19,7 +19,10 @@ func TestImageGoesToTheRuntimeOfTheKubelet(t *testing.T) {
 		"Docker":        {flags: "--container-runtime-endpoint=unix:///run/cri-dockerd.sock", want: "-n k8s.io"},
 	} {
 		dir := t.TempDir()
-		for file, text := range map[string]string{"config.yaml": c.config, "10.conf": c.dropIn} {
+		if err := os.Mkdir(filepath.Join(dir, "site"), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		for file, text := range map[string]string{"config.yaml": c.config, "site/10.conf": c.dropIn} {
 			if err := os.WriteFile(filepath.Join(dir, file), []byte(text), 0o600); err != nil {
 				t.Fatal(err)
 			}

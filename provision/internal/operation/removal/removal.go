@@ -340,7 +340,20 @@ func (r *Removal) RemoveFiles(ctx context.Context, h *engine.Host) error {
 	}); err != nil {
 		return err
 	}
+	if h.Facts.Record == (actual.Record{}) { // no data stays that they could be about
+		if err := forgetOperations(ctx, h); err != nil {
+			return err
+		}
+	}
 	return removeEmptyDirectories(ctx, h)
+}
+
+// forgetOperations counts as no change, as writing the records does not.
+func forgetOperations(ctx context.Context, h *engine.Host) error {
+	_, err := h.Remote.Run(ctx, remote.Command{
+		Label: "remove the records of operations", Script: `rm -f -- "$1" "$1.new"`, Args: []string{h.Want.Paths.Operations},
+	})
+	return err
 }
 
 func removeEmptyDirectories(ctx context.Context, h *engine.Host) error {
@@ -380,6 +393,9 @@ func (r *Removal) RemoveData(ctx context.Context, h *engine.Host) error {
 		if err := remove(ctx, h, "removed "+h.Want.Paths.Record, h.Want.Paths.Guard, h.Want.Paths.Record); err != nil {
 			return err
 		}
+	}
+	if err := forgetOperations(ctx, h); err != nil {
+		return err
 	}
 	if err := removeEmptyDirectories(ctx, h); err != nil {
 		return err

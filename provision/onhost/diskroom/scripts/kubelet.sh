@@ -12,9 +12,19 @@ image_settings() (
 		esac
 		last=$word
 	done
-	for file in /var/lib/kubelet/instance-config.yaml "$config" ${dropins:+"$dropins"/*.conf}; do
-		cat "$file" 2>/dev/null || continue
-		printf '\n%s\n' ---
+	for file in /var/lib/kubelet/instance-config.yaml "$config"; do
+		image_document "$file"
+	done
+	[ -z "$dropins" ] || image_dropins "$dropins"
+)
+image_document() { ! cat "$1" 2>/dev/null || printf '\n%s\n' ---; }
+image_dropins() (
+	for entry in "$1"/*; do
+		if [ -d "$entry" ] && [ ! -L "$entry" ]; then
+			image_dropins "$entry"
+		elif [ "${entry%.conf}" != "$entry" ]; then
+			image_document "$entry"
+		fi
 	done
 )
 image_root() (

@@ -96,6 +96,24 @@ func hostRows() []row {
 		says:  "enlarge it",
 		fix:   fixOnHost(1, "umount /var/backups/muster"),
 	}, {
+		code:  "read-only-root",
+		cause: onHost(1, "mount --bind /etc/systemd/system /etc/systemd/system && mount -o remount,bind,ro /etc/systemd/system"),
+		says:  "mount it writable",
+		fix:   fixOnHost(1, "umount /etc/systemd/system"),
+	}, {
+		code: "restart-off",
+		cause: func(s *scene) {
+			s.machines[1].Write(dropIn, "[Service]\nRestart=no\n")
+			s.root("systemctl daemon-reload", 1)
+		},
+		says: "delete that line from " + dropIn,
+		fix:  fixOnHost(1, "rm "+dropIn+"; systemctl daemon-reload"),
+	}, {
+		code: "port-closed", name: "only for new connections",
+		cause: onHost(1, "iptables -A INPUT -p tcp --syn -m multiport --dports 2380 -j REJECT"),
+		says:  "firewall",
+		fix:   fixOnHost(1, openPorts),
+	}, {
 		code: "port-closed", name: "also for its own host",
 		cause: onHost(1, "iptables -A OUTPUT -p tcp -m multiport --ports 2380 -j DROP"),
 		says:  "firewall",

@@ -41,6 +41,7 @@ var exempt = map[string]string{
 	"kubelet-stopped":           "lab hosts have no kubelet; TestLifecycle/pod of the package lifecycle causes it",
 	"pod-refused":               "lab hosts have no kubelet; TestLifecycle/crowded of the package lifecycle causes it",
 	"second-manifest":           "lab hosts have no kubelet; TestLifecycle/pod of the package lifecycle causes it",
+	"endpoint-dead":             "lab hosts have no kubeadm",
 	"disk-pressure":             "lab hosts have no kubelet",
 	"prometheus-key-opens-data": "only releases up to 0.10.0 write that key; the tests of muster monitoring plant one",
 	"old-installer":             "it needs a cluster that kubeadm or kubespray has installed, and lab hosts have neither",

@@ -92,6 +92,9 @@ func (c Completer) command(text string) (length int, missing string) {
 		return length, ""
 	}
 	for _, f := range c.Flags {
+		if f.Long == "--cluster" && slices.Contains(given, "-f") { // the line for cron covers all clusters of its files
+			continue
+		}
 		for _, value := range f.Values {
 			if cmd.Flag(f.Long[2:]) != nil && !slices.Contains(given, f.Long) && !slices.Contains(given, f.Short) {
 				missing += " " + shellword.Join(cmp.Or(f.Short, f.Long), value)

@@ -1,0 +1,44 @@
+package actual
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestRecordsAreBoundedAndReplaceTheirBegin(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "muster", "operations.jsonl")
+	store := func(n int, result string, creates bool) {
+		t.Helper()
+		c := Operation{ID: fmt.Sprint("id", n), Time: time.Unix(int64(n), 0), User: `o'"$(x)\`, Result: result}.Store(file, creates)
+		if out, err := exec.CommandContext(t.Context(), "sh", append([]string{"-c", c.Script, "sh"}, c.Args...)...).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+	}
+	store(0, Unfinished, false)
+	if _, err := os.Stat(filepath.Dir(file)); err == nil {
+		t.Fatal("a host without an installation has got a directory")
+	}
+	for n := range operationsKept + 3 {
+		store(n, Unfinished, true)
+	}
+	store(operationsKept+1, "ok", false)
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var f Facts
+	for line := range strings.Lines("{damaged\n" + string(text)) {
+		f.addOperation(line)
+	}
+	lost := Operation{ID: fmt.Sprint("id", operationsKept+1), Result: Unfinished} // of a host that has missed the end
+	last := LastOperations(append([]Operation{lost}, f.Operations...))
+	if len(f.Operations) != operationsKept || len(last) != OperationsShown || last[0].Result != Unfinished || last[1].Result != "ok" ||
+		last[0].User != `o'"$(x)\` {
+		t.Errorf("%d records, the last ones are %+v", len(f.Operations), last)
+	}
+}
