@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -28,6 +29,7 @@ var (
 	fleetHosts       = flag.String("hosts", "4", "how many simulated hosts TestFleet applies in one run; several numbers, with commas between, are so many fleets one after the other")
 	fleetInventories = flag.String("inventories", "2", "in how many inventories they are, for each of -hosts")
 	fleetParks       = flag.Bool("park", false, "stop the members of a cluster (SIGSTOP) when it is verified, and measure the first apply only: for more members than there are processors to run them")
+	fleetPatience    = flag.Duration("job-timeout", 3*time.Second, "the --timeout of the daily job in TestDailyJobOfAFleet")
 	fleetRound       = flag.Int("at-once", 0, "muster's --concurrency for TestFleet; its default when 0")
 )
 
@@ -362,4 +364,33 @@ func (r *fleetReport) String() string {
 	}
 	_ = w.Flush()
 	return b.String()
+}
+
+// TestDailyJobOfAFleet has one host in each of -inventories, and prints the times of status and of the job.
+func TestDailyJobOfAFleet(t *testing.T) {
+	t.Parallel()
+	inventories := max(3, numbers(t, *fleetInventories)[0])
+	w, file := newWorkstation(t), startFleet(t, inventories, inventories)
+	w.measure(t, file, inventories, "apply", "--yes", "--binary-dir", w.programs)
+	hangs, down := filepath.Join(filepath.Dir(file), "fleet-0"), filepath.Join(filepath.Dir(file), "fleet-2")
+	if out, err := w.command("exec", "-f", file, "--cluster", filepath.Base(down), "--yes", "--", "systemctl", "stop", "musterd").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	if err := signalMembers(hangs, syscall.SIGSTOP); err != nil {
+		t.Fatal(err)
+	}
+	failing := func(args ...string) string {
+		begun := time.Now()
+		out, err := w.command(append(args, "-f", file)...).CombinedOutput()
+		if t.Logf("%s: %v", args[0], time.Since(begun)); err == nil {
+			t.Errorf("%s has not failed:\n%s", args[0], out)
+		}
+		return string(out)
+	}
+	failing("status")
+	mail := failing("certs", "renew", "--quiet", "--timeout", fleetPatience.String())
+	named := slices.Compact(slices.Sorted(slices.Values(regexp.MustCompile(`fleet-\d+`).FindAllString(mail, -1))))
+	if !slices.Equal(named, []string{"fleet-0", "fleet-2"}) || !strings.Contains(mail, "last operation: muster exec by ") {
+		t.Errorf("the mail names %v:\n%s", named, mail)
+	}
 }

@@ -26,21 +26,22 @@ type Operation struct {
 const Unfinished = "unfinished"
 
 const (
-	operationsKept = 50
-	// OperationsShown is also the number of lines that gather.sh reads.
-	OperationsShown = 5
+	// mostRecords are in the file before its older half goes.
+	mostRecords = 200
+	// gather.sh reads twice as many lines: one for the begin of a run, and one for its end.
+	operationsShown = 5
 )
 
 //go:embed scripts/operation.sh
 var operationScript string
 
-// Store returns the command that adds the record to a file, in place of an earlier one of the same run.
+// Store returns the command that appends the record to a file. It needs no lock, which exec would not have.
 // Without creates, a host on which nothing is installed stays as it is.
 func (o Operation) Store(file string, creates bool) remote.Command {
 	line, _ := json.Marshal(o) // strings and a present time always encode
 	return remote.Command{
 		Label: "record the operation", Script: operationScript,
-		Args: []string{file, o.ID, string(line), strconv.Itoa(operationsKept - 1), strconv.FormatBool(creates)},
+		Args: []string{file, string(line), strconv.Itoa(mostRecords), strconv.FormatBool(creates)},
 	}
 }
 
@@ -52,7 +53,7 @@ func (f *Facts) addOperation(line string) {
 	}
 }
 
-// LastOperations merges the records of several hosts, the newest first. A host that was lost during a run lacks its end.
+// LastOperations has one record for each run, the newest first: that of its end, if any host has it.
 func LastOperations(records []Operation) []Operation {
 	var all []Operation
 	for _, o := range records {
@@ -64,5 +65,5 @@ func LastOperations(records []Operation) []Operation {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b Operation) int { return b.Time.Compare(a.Time) })
-	return all[:min(len(all), OperationsShown)]
+	return all[:min(len(all), operationsShown)]
 }

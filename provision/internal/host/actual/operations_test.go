@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-func TestRecordsAreBoundedAndReplaceTheirBegin(t *testing.T) {
+func TestRecordsAreBoundedAndMerged(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "muster", "operations.jsonl")
 	store := func(n int, result string, creates bool) {
 		t.Helper()
@@ -23,10 +23,10 @@ func TestRecordsAreBoundedAndReplaceTheirBegin(t *testing.T) {
 	if _, err := os.Stat(filepath.Dir(file)); err == nil {
 		t.Fatal("a host without an installation has got a directory")
 	}
-	for n := range operationsKept + 3 {
+	for n := range mostRecords + 3 {
 		store(n, Unfinished, true)
 	}
-	store(operationsKept+1, "ok", false)
+	store(mostRecords+1, "ok", false)
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -35,9 +35,9 @@ func TestRecordsAreBoundedAndReplaceTheirBegin(t *testing.T) {
 	for line := range strings.Lines("{damaged\n" + string(text)) {
 		f.addOperation(line)
 	}
-	lost := Operation{ID: fmt.Sprint("id", operationsKept+1), Result: Unfinished} // of a host that has missed the end
+	lost := Operation{ID: fmt.Sprint("id", mostRecords+1), Result: Unfinished} // of a host that has missed the end
 	last := LastOperations(append([]Operation{lost}, f.Operations...))
-	if len(f.Operations) != operationsKept || len(last) != OperationsShown || last[0].Result != Unfinished || last[1].Result != "ok" ||
+	if len(f.Operations) != mostRecords/2+3 || len(last) != operationsShown || last[0].Result != Unfinished || last[1].Result != "ok" ||
 		last[0].User != `o'"$(x)\` {
 		t.Errorf("%d records, the last ones are %+v", len(f.Operations), last)
 	}

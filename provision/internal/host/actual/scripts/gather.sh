@@ -48,6 +48,6 @@ free uploads /var/tmp
 say_file record "$record"
 say_file restoring "$restoring"
 say_file adoption "$adoption"
-tail -n 5 "$operations" 2>/dev/null | while read -r line; do say operation "$line"; done
+tail -n 10 "$operations" 2>/dev/null | while read -r line; do say operation "$line"; done
 [ -e "$mark" ] && say restart "$(cat "$mark")"
 say clock "$(date +%s%N)"

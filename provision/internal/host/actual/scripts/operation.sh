@@ -1,15 +1,12 @@
-file=$1 id=$2 line=$3 kept=$4 creates=$5
+file=$1 line=$2 most=$3 creates=$4
 dir=${file%/*}
 if [ ! -d "$dir" ]; then
 	[ "$creates" = true ] || exit 0
 	install -d -m 755 "$dir" || exit
 fi
-exec 9<"$dir" # exec takes no lock of the host, so two runs may write at once
-flock 9 || exit
 umask 022
-{
-	grep -avF "\"$id\"" "$file" 2>/dev/null | tail -n "$kept"
-	printf '%s\n' "$line"
-} >"$file.new" && sync "$file.new" && mv -f "$file.new" "$file" && exit
-rm -f "$file.new"
-exit 1
+printf '%s\n' "$line" >>"$file" || exit
+if [ "$(grep -c . "$file")" -gt "$most" ]; then
+	tail -n $((most / 2)) "$file" >"$file.new" && sync "$file.new" && mv -f "$file.new" "$file"
+fi
+sync "$file"
