@@ -23,7 +23,7 @@ type Operation struct {
 
 // Text names the operation beside a problem.
 func (o Operation) Text() string {
-	return fmt.Sprintf("last operation: muster %s by %s@%s at %s, %s",
+	return fmt.Sprintf("last operation: %s by %s@%s at %s, %s",
 		o.Command, o.User, o.Machine, o.Time.Local().Format("2006-01-02 15:04"), o.Result)
 }
 

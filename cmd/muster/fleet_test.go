@@ -390,7 +390,7 @@ func TestDailyJobOfAFleet(t *testing.T) {
 	failing("status")
 	mail := failing("certs", "renew", "--quiet", "--timeout", fleetPatience.String())
 	named := slices.Compact(slices.Sorted(slices.Values(regexp.MustCompile(`fleet-\d+`).FindAllString(mail, -1))))
-	if !slices.Equal(named, []string{"fleet-0", "fleet-2"}) || !strings.Contains(mail, "last operation: muster exec by ") {
+	if !slices.Equal(named, []string{"fleet-0", "fleet-2"}) || !strings.Contains(mail, "last operation: exec by ") {
 		t.Errorf("the mail names %v:\n%s", named, mail)
 	}
 }
