@@ -120,3 +120,17 @@ userknownhostsfile /first ~` + me + `/second
 		t.Error("ssh would ask for a code, and muster does not")
 	}
 }
+
+// OpenSSH 10.3 takes several files for RevokedHostKeys.
+func TestSeveralFilesOfRevokedKeys(t *testing.T) {
+	d := newWorkstation(t).dialer()
+	d.config.program = filepath.Join(t.TempDir(), "ssh")
+	const printed = "user root\nhostname host\nport 22\nrevokedhostkeys /first /with space/%h\n"
+	if err := os.WriteFile(d.config.program, []byte("#!/bin/sh\ncat <<'END'\n"+printed+"END\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	h, _, err := d.hop(testContext(t), Target{Address: "host", User: "root"}, "root")
+	if got := strings.Join(h.trust.revoked, "|"); err != nil || got != "/first|/with space/host" {
+		t.Errorf("the files are %s (%v)", got, err)
+	}
+}
