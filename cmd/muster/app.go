@@ -157,13 +157,10 @@ func (a *app) start(cmd *cobra.Command) error {
 
 // formatsOf returns the values of --output for a command.
 func formatsOf(command string) []string {
-	switch strings.TrimPrefix(command, "muster ") {
-	case "status":
+	if command == "muster status" {
 		return []string{outputText, outputWide, outputJSON, outputYAML, outputHTML}
-	case "adopt", "apply", "backup list", "plan", "recover", "remove", "replace", "reset", "restore":
-		return []string{outputText, outputWide, outputJSON}
 	}
-	return []string{outputText, outputJSON}
+	return []string{outputText, outputWide, outputJSON}
 }
 
 // printsData reports whether the standard output of a command may be copied into a file, or comes from another program.

@@ -23,9 +23,9 @@ func newCertsCheckCommand(c certs) *cobra.Command {
 		Short:   "check every certificate on this workstation, on the hosts and in use",
 		Example: "  muster certs check",
 		Long: `check inspects every certificate on this workstation, in the files of the hosts,
-and as served on every port of every member. It prints the subject, the issuer,
-the expiry date and all problems. It changes nothing. The exit code is 1 if there
-is a problem.`,
+and as served on every port of every member. It prints all problems. -o wide, or
+a pipe, adds the subject, the issuer and the expiry date of each certificate. It
+changes nothing. The exit code is 1 if there is a problem.`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.runRoutine(cmd.Context(), routine{run: checkCertificates})
@@ -38,7 +38,13 @@ func checkCertificates(ctx context.Context, a *app, cluster *inventory.Cluster) 
 	if err != nil {
 		return err
 	}
-	if err := a.print.Document(check, func(w io.Writer) { printCertificates(w, check) }); err != nil {
+	if err := a.print.Document(check, func(w io.Writer) {
+		if a.brief(a.out) {
+			printBriefCertificates(w, check)
+		} else {
+			printCertificates(w, check)
+		}
+	}); err != nil {
 		return err
 	}
 	if !check.OK {
@@ -67,14 +73,39 @@ func printCertificates(w io.Writer, check *provision.CertificateCheck) {
 			orDash(first.Subject), orDash(first.Issuer), expires, days, places(group), state, orDash(strings.Join(first.SANs, " "))})
 	}
 	printTable(w, t)
-	for _, one := range check.Certificates {
-		for _, p := range one.Problems {
-			fmt.Fprintf(w, "%s: %s\n", where(one), p)
-		}
-	}
-	for _, p := range check.Problems {
+	for _, p := range certificateProblems(check) {
 		fmt.Fprintln(w, p)
 	}
+}
+
+// printBriefCertificates is for a terminal, on which the table would fold.
+func printBriefCertificates(w io.Writer, check *provision.CertificateCheck) {
+	problems := certificateProblems(check)
+	all := count(len(certificates.Grouped(check.Certificates)), "certificate")
+	if len(problems) == 0 {
+		fmt.Fprintf(w, "%s: all %s are in order\n", check.Cluster, all)
+	} else {
+		fmt.Fprintf(w, "%s: %s in %s\n", check.Cluster, count(len(problems), "problem"), all)
+	}
+	for _, p := range problems {
+		fmt.Fprintf(w, "\nproblem: %s\n", p)
+	}
+	fmt.Fprintln(w)
+	dated := slices.DeleteFunc(slices.Clone(check.Certificates), func(c provision.FoundCertificate) bool { return c.NotAfter.IsZero() })
+	if len(dated) > 0 {
+		first := slices.MinFunc(dated, func(a, b provision.FoundCertificate) int { return a.NotAfter.Compare(b.NotAfter) })
+		fmt.Fprintf(w, "first expiry: %s\n", expires(first.NotAfter, time.Now()))
+	}
+	fmt.Fprintf(w, "the CA key is %s; -o wide lists each certificate\n", caKeyText(check.CAKey))
+}
+
+func certificateProblems(check *provision.CertificateCheck) (all []string) {
+	for _, one := range check.Certificates {
+		for _, p := range one.Problems {
+			all = append(all, where(one)+": "+p)
+		}
+	}
+	return append(all, check.Problems...)
 }
 
 // caKeyText returns the text for a value of CertificateCheck.CAKey, which is the

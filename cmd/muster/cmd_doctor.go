@@ -66,7 +66,13 @@ func (a *app) doctor(ctx context.Context, cluster *inventory.Cluster, flags oper
 	for i, aside := range checkup.Aside {
 		checkup.Aside[i].Delete = a.advice.Complete(aside.Delete)
 	}
-	if err := a.print.Document(checkup, func(w io.Writer) { printCheckup(w, checkup) }); err != nil {
+	if err := a.print.Document(checkup, func(w io.Writer) {
+		if a.brief(a.out) {
+			printBriefCheckup(w, cluster.Name, checkup)
+		} else {
+			printCheckup(w, checkup)
+		}
+	}); err != nil {
 		return err
 	}
 	if n := len(checkup.Findings); n > 0 {
@@ -74,6 +80,24 @@ func (a *app) doctor(ctx context.Context, cluster *inventory.Cluster, flags oper
 	}
 	return nil
 }
+
+// printBriefCheckup is for a terminal.
+func printBriefCheckup(w io.Writer, cluster string, c *provision.Checkup) {
+	verdict := "no problems found"
+	if len(c.Findings) > 0 {
+		verdict = count(len(c.Findings), "problem") + " found"
+	}
+	if len(c.Warnings) > 0 {
+		verdict += ", " + count(len(c.Warnings), "warning")
+	}
+	fmt.Fprintf(w, "%s: %s\n\n", cluster, verdict)
+	printFindings(w, checkupFinding, c.Findings, func(provision.Finding) string { return "problem" })
+	printFindings(w, checkupFinding, c.Warnings, severity)
+	printAside(w, c.Aside)
+	fmt.Fprintln(w, "-o wide shows the hosts, the measurements and the events of the last day")
+}
+
+const checkupFinding = "%s\n  fix: %s\n\n" // a table would wrap the commands
 
 func printCheckup(w io.Writer, c *provision.Checkup) {
 	hosts := newTable("HOST", "MACHINE", "SYSTEMD", "CLOCK", "FREE", "FSYNC", "FSYNC P99")
@@ -107,13 +131,12 @@ func printCheckup(w io.Writer, c *provision.Checkup) {
 	fmt.Fprintf(w, "\ntimeouts: heartbeat %d ms, election %d ms; %s\n\n", t.Heartbeat, t.Election, proposal)
 	printEvents(w, c.Events)
 	printAside(w, c.Aside)
-	const format = "%s\n  fix: %s\n\n" // a table would wrap the commands
-	printFindings(w, format, c.Warnings, severity)
+	printFindings(w, checkupFinding, c.Warnings, severity)
 	if len(c.Findings) == 0 {
 		fmt.Fprintln(w, "no problems found")
 		return
 	}
-	printFindings(w, format, c.Findings, func(provision.Finding) string { return "problem" })
+	printFindings(w, checkupFinding, c.Findings, func(provision.Finding) string { return "problem" })
 }
 
 // printWays prints one line for the hosts that are reached in the same way.

@@ -7,11 +7,8 @@ import (
 	"io"
 	"strings"
 
-	"github.com/agext/levenshtein"
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
-	"muster/cmd/muster/internal/usage"
 	"muster/provision/remote"
 )
 
@@ -42,40 +39,6 @@ func run(ctx context.Context, args []string, std streams) int {
 		code = exitFailed
 	}
 	return code
-}
-
-// suggest adds a hint to the error of a command that does not exist, if another one is
-// probably meant.
-func suggest(root *cobra.Command, err error) error {
-	var name string
-	if err == nil {
-		return nil
-	}
-	if n, _ := fmt.Sscanf(err.Error(), "unknown command %q", &name); n != 1 { // cobra has no type for it
-		return err
-	}
-	if similar := root.SuggestionsFor(name); len(similar) > 0 {
-		return usage.Error(err, "did you mean muster "+strings.Join(similar, " or muster ")+"?")
-	}
-	return err
-}
-
-// suggestFlag adds a hint to the error of a flag that does not exist, if another one is probably meant.
-func suggestFlag(cmd *cobra.Command, err error) error {
-	var unknown *pflag.NotExistError
-	if !errors.As(err, &unknown) || unknown.GetSpecifiedShortnames() != "" {
-		return err
-	}
-	best, least := "", cmd.Root().SuggestionsMinimumDistance+1
-	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		if distance := levenshtein.Distance(unknown.GetSpecifiedName(), f.Name, nil); distance < least && !f.Hidden {
-			best, least = f.Name, distance
-		}
-	})
-	if best == "" {
-		return err
-	}
-	return usage.Error(err, fmt.Sprintf("did you mean --%s? %s --help lists the flags", best, cmd.CommandPath()))
 }
 
 // acceptYes lets a script pass --yes to every command that changes something, also to one that has no such question.

@@ -56,6 +56,7 @@ func TestScreens(t *testing.T) {
 	screen("second-apply", "cluster practice is verified", "apply", "--binary-dir", w.programs)
 	screen("status", "practice serves", "status")
 	screen("nothing-due", "no certificate", "certs", "renew")
+	screen("certs-check", "practice: ", "certs", "check")
 	screen("refusal", "error: ", "recover", "--binary-dir", w.programs)
 	w.onTerminal(t, dir, []string{"backup"})
 	screen("backup-list", "saved by", "backup", "list")
@@ -68,7 +69,7 @@ func TestScreens(t *testing.T) {
 }
 
 var (
-	ofBusyMachine  = regexp.MustCompile(`(?m:^controller-\d: warning: .*slow.*\n)|\nwarning: .*\n(  .*\n)*|\n(since .*\n)+`)
+	ofBusyMachine  = regexp.MustCompile(`(?m:^controller-\d: warning: .*slow.*\n)|\nwarning: .*\n(  .*\n)*|\n(since .*\n)+|\nlast operation: .*\n(  .*\n)*`)
 	printedCommand = regexp.MustCompile(`\bmuster (apply|ctl|logs|monitoring|replace|certs renew|status)\b.*?(?:$|[;,\n]| to | shows )`)
 	// differs matches what differs between two runs.
 	differs = regexp.MustCompile(`\S*/\S*|[0-9a-f]{16}|\(?\b(leader|follower|ok|degraded)\b\)?|\d[\d.:-]*(m?s| +[KM]?i?B)?|\s`)

@@ -71,6 +71,10 @@ func (d *document) checkArchivePlace(c *Cluster) {
 		if slices.ContainsFunc(c.Hosts, func(h Host) bool { return strings.HasPrefix(b.To+"/", h.Server.DataDir+"/") }) {
 			d.warn(f, "is in a data directory, so the backup is lost with the data", "write a directory on a file server, such as /mnt/backup")
 		}
+	case strings.Count(place.Host, ".") > 1 && strings.Trim(place.Path, "/") != "" && b.Endpoint+b.Region == "":
+		d.warn(f, fmt.Sprintf("%q is taken for a bucket at AWS, but looks like a server", printable(place.Host)),
+			fmt.Sprintf("if it is one, write endpoint: https://%s and to: s3:/%s; otherwise write the region of the bucket",
+				printable(place.Host), printable(place.Path)))
 	}
 	d.checkStoreAccess(b, inBucket)
 }

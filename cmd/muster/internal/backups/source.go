@@ -74,6 +74,10 @@ func (s Source) local(ctx context.Context, cluster *inventory.Cluster, o provisi
 		if _, err := os.Stat(listed); err == nil {
 			return listed, nil
 		}
+		if s.File == "latest" {
+			return "", usage.Error(errors.New(`there is no snapshot with the name "latest"`),
+				"without an argument muster takes the newest state of backup.to; muster backup list shows the snapshots")
+		}
 	}
 	if !s.onHost() {
 		return s.File, nil
