@@ -139,11 +139,17 @@ func mainSibling(cluster *inventory.Cluster) *inventory.Cluster {
 
 // noteShared says what remains to do for the leaves that siblings share.
 func noteShared(s *converge.State) {
+	inThisRun := func(c *inventory.Cluster) bool {
+		return s.Cluster.Selection() != nil && slices.Contains(s.Cluster.Selection().Clusters, c)
+	}
 	if main := mainSibling(s.Cluster); main != nil {
-		s.Report(engine.Note, "certificates", "", "the client certificates are shared; muster certs renew --all --cluster "+main.Name+" renews them")
+		if !inThisRun(main) {
+			s.Report(engine.Note, "certificates", "",
+				"the client certificates are shared; muster certs renew --all --cluster "+main.Name+" renews them")
+		}
 		return
 	}
-	for _, sibling := range s.Cluster.Siblings() {
+	for _, sibling := range slices.DeleteFunc(slices.Clone(s.Cluster.Siblings()), inThisRun) {
 		s.Report(engine.Note, "certificates", "", "the client certificates are shared; muster certs renew --cluster "+sibling.Name+" installs them there")
 	}
 }

@@ -57,7 +57,7 @@ func (c certs) renew(ctx context.Context, flags operationFlags, which provision.
 	if err := flags.check(); err != nil {
 		return err
 	}
-	r := routine{flags: flags, run: func(ctx context.Context, a *app, cluster *inventory.Cluster) error {
+	r := routine{flags: flags, sharesCertificates: true, run: func(ctx context.Context, a *app, cluster *inventory.Cluster) error {
 		return certs{a}.renewOne(ctx, cluster, flags, which)
 	}}
 	if which.Host != "" {

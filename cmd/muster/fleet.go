@@ -279,7 +279,7 @@ func (a *app) statusFleet(ctx context.Context, flags operationFlags, clusters []
 			fmt.Fprintln(w)
 		}
 		for _, s := range all {
-			fmt.Fprintf(w, "%s: %s\n", s.Cluster, statusVerdict(s))
+			fmt.Fprintf(w, "%s: %s\n", s.Cluster, strings.TrimPrefix(statusVerdict(s), s.Cluster+" "))
 		}
 	}); err != nil {
 		return err

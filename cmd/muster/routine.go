@@ -23,6 +23,8 @@ type routine struct {
 	options []inventory.Option
 	// forOne names an argument or a flag that fits only one cluster, if it was given.
 	forOne string
+	// sharesCertificates is set if it changes certificates that the clusters of one CA have in common.
+	sharesCertificates bool
 	// run prints through the app that it gets.
 	run func(context.Context, *app, *inventory.Cluster) error
 }
@@ -56,7 +58,11 @@ func (a *app) runRoutine(ctx context.Context, r routine) error {
 	}
 	defer f.close()
 	results := make([]clusterResult, len(clusters))
-	failed := f.Each(ctx, clusters, func(ctx context.Context, c *inventory.Cluster) error {
+	each := f.Each
+	if r.sharesCertificates {
+		each = f.eachAfterItsMain
+	}
+	failed := each(ctx, clusters, func(ctx context.Context, c *inventory.Cluster) error {
 		var said transcript
 		one := f.appFor(c, &said)
 		err := r.run(ctx, one, c)
@@ -83,6 +89,21 @@ func (a *app) runRoutine(ctx context.Context, r routine) error {
 		failure = usage.Error(failure, finalHint(failure))
 	}
 	return errors.Join(failure, err)
+}
+
+// eachAfterItsMain is Each in which a cluster for some resources waits for the main cluster of its CA. That one
+// renews the client certificates which both install.
+func (f *fleet) eachAfterItsMain(
+	ctx context.Context, clusters []*inventory.Cluster, do func(context.Context, *inventory.Cluster) error,
+) []error {
+	failed := make([]error, len(clusters))
+	for _, isMain := range []bool{true, false} {
+		turn := slices.DeleteFunc(slices.Clone(clusters), func(c *inventory.Cluster) bool { return (len(c.Resources()) == 0) != isMain })
+		for i, err := range f.Each(ctx, turn, do) {
+			failed[slices.Index(clusters, turn[i])] = err
+		}
+	}
+	return failed
 }
 
 func verdictOf(err error) string {

@@ -36,8 +36,8 @@ func (d *document) checkArchive(c *Cluster) {
 	if f := "backup.reach"; d.given(f) && b.Reach < Lifetime(time.Hour) {
 		d.warn(f, fmt.Sprintf("%s is less than an hour, and older states are deleted", b.Reach), "for a month, write 30d")
 	}
-	d.checkKept("backup.keepDaily", b.KeepDaily)
-	d.checkKept("backup.keepMonthly", b.KeepMonthly)
+	d.checkKept("backup.keepDaily", b.KeepDaily, "days")
+	d.checkKept("backup.keepMonthly", b.KeepMonthly, "months")
 	if d.given("backup.credentials") {
 		d.readStoreKeys(b)
 	} else if f := "backup.profile"; d.given(f) {
@@ -48,9 +48,9 @@ func (d *document) checkArchive(c *Cluster) {
 	}
 }
 
-func (d *document) checkKept(field string, number int) {
+func (d *document) checkKept(field string, number int, unit string) {
 	if number < 0 || number > maxBackups {
-		d.problem(field, fmt.Sprintf("%d is not a valid number of snapshots", number), fmt.Sprintf("write a number from 0 to %d", maxBackups))
+		d.problem(field, fmt.Sprintf("%d is not a valid number of %s", number, unit), fmt.Sprintf("write a number from 0 to %d", maxBackups))
 	}
 }
 
