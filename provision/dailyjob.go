@@ -132,10 +132,10 @@ func (l *dailyJob) reportFindings() {
 	problems := l.problems()
 	if len(problems) > 0 {
 		l.warn(StatusStep, diagnosis.Cluster, l.status.Verdict.Text, true)
-	}
-	l.report(problems)
-	if last, found := l.status.Suspect(time.Now()); found && len(problems) > 0 {
-		l.warn(StatusStep, diagnosis.Cluster, last.Text(), false)
+		l.report(problems)
+		if last, found := l.status.Suspect(time.Now()); found {
+			l.warn(StatusStep, diagnosis.Cluster, last.Text(), false)
+		}
 	}
 	l.report(slices.DeleteFunc(l.lasting(), func(f diagnosis.Finding) bool { return !f.Warning }))
 }

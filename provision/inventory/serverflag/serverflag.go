@@ -78,7 +78,7 @@ func table() map[string]func(value string) (hint string) {
 			proxy-failure-wait proxy-refresh-interval proxy-dial-timeout proxy-write-timeout proxy-read-timeout`},
 		{whole(63), `backend-batch-limit max-txn-ops max-request-bytes bcrypt-cost compaction-batch-limit experimental-compaction-batch-limit
 			max-learners experimental-max-learners distributed-tracing-sampling-rate experimental-distributed-tracing-sampling-rate`},
-		{whole(31), `backup-keep-daily backup-keep-monthly`},
+		{whole(63), `backup-keep-daily backup-keep-monthly`},
 		{whole(32), `max-concurrent-streams`},
 		{byteCount, `quota-backend-bytes response-budget-bytes`},
 		{count("milliseconds"), `heartbeat-interval election-timeout`},
