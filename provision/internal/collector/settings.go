@@ -3,6 +3,7 @@ package collector
 import (
 	"cmp"
 	"context"
+	_ "embed"
 	"fmt"
 	"maps"
 	"path"
@@ -33,21 +34,9 @@ type Settings struct {
 }
 
 // settingsScript prints the command line of the process $2, and the drop-ins and Restart= of the unit $1.
-const settingsScript = `cat "/proc/$2/cmdline" 2>/dev/null
-[ -n "$1" ] || exit 0
-shown=$(systemctl show -p DropInPaths -p Restart "$1") || exit
-restart=
-for word in $shown; do
-	case $word in
-	Restart=*) restart=${word#Restart=} ;;
-	*/*)
-		file=${word#DropInPaths=}
-		printf '\nmuster drop-in %s\n' "$file"
-		[ ! -e "$file" ] || cat "$file" || exit
-		;;
-	esac
-done
-printf '\nmuster restart %s' "$restart"`
+//
+//go:embed scripts/settings.sh
+var settingsScript string
 
 func readSettings(ctx context.Context, cluster *inventory.Cluster, h *Host, trial *Reading[[]string]) (Settings, error) {
 	unit := h.unit()
