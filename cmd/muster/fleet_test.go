@@ -372,11 +372,11 @@ func TestDailyJobOfAFleet(t *testing.T) {
 	inventories := max(3, numbers(t, *fleetInventories)[0])
 	w, file := newWorkstation(t), startFleet(t, inventories, inventories)
 	w.measure(t, file, inventories, "apply", "--yes", "--binary-dir", w.programs)
-	hangs, down := filepath.Join(filepath.Dir(file), "fleet-0"), filepath.Join(filepath.Dir(file), "fleet-2")
-	if out, err := w.command("exec", "-f", file, "--cluster", filepath.Base(down), "--yes", "--", "systemctl", "stop", "musterd").CombinedOutput(); err != nil {
+	stop := w.command("exec", "-f", file, "--cluster", "fleet-2", "--yes", "--", "systemctl", "stop", "musterd")
+	if out, err := stop.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	if err := signalMembers(hangs, syscall.SIGSTOP); err != nil {
+	if err := signalMembers(filepath.Join(filepath.Dir(file), "fleet-0"), syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
 	failing := func(args ...string) string {

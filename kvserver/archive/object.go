@@ -58,7 +58,8 @@ func pageName(series string, last uint64) string {
 // unusableName is the name of the mark for an object whose checksum is wrong.
 func unusableName(name string) string { return strings.Replace(name, "/", unusablePrefix, 1) }
 
-var ownName = regexp.MustCompile(`^[0-9a-f.]+/(?:(?:unusable-)?(?:snapshot|log)-[\d-]+(?:\.db)?\.zst(?:\.age)?|verified-\d+|thinned-[\d-]+|(?:head|sums-\d+)\.json\.zst)$`)
+var ownName = regexp.MustCompile(`^[0-9a-f.]+/(?:(?:unusable-)?(?:snapshot|log)-[\d-]+(?:\.db)?\.zst(?:\.age)?|` +
+	`verified-\d+|thinned-[\d-]+|(?:head|sums-\d+)\.json\.zst)$`)
 
 // isOwnName reports whether members write objects with such a name. The place may have others.
 func isOwnName(name string) bool { return ownName.MatchString(name) }

@@ -65,7 +65,8 @@ func changesMembers(tx *bbolt.Tx, log []*raftpb.Entry) bool {
 func votersIn(tx *bbolt.Tx, own string) (voters int, votes bool) {
 	// Before 3.5.20, a promoted member can stay a learner in that list. raft has its own since 3.5.
 	var ofRaft struct{ Voters []uint64 }
-	if meta := tx.Bucket([]byte("meta")); meta != nil && json.Unmarshal(meta.Get([]byte("confState")), &ofRaft) == nil && len(ofRaft.Voters) > 0 {
+	meta := tx.Bucket([]byte("meta"))
+	if meta != nil && json.Unmarshal(meta.Get([]byte("confState")), &ofRaft) == nil && len(ofRaft.Voters) > 0 {
 		return len(ofRaft.Voters), slices.ContainsFunc(ofRaft.Voters, func(id uint64) bool { return strconv.FormatUint(id, 16) == own })
 	}
 	members := tx.Bucket([]byte("members"))

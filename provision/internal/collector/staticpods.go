@@ -166,7 +166,8 @@ func (n *Node) addProcesses(dir, mounts string) {
 }
 
 // refusedPod matches in both formats of the kubelet's log: text and JSON.
-var refusedPod = regexp.MustCompile(` pod="(?<namespace>[^"/]+)/(?<name>[^"]+)"|"pod":\{"name":"(?<name>[^"]+)","namespace":"(?<namespace>[^"]+)"`)
+var refusedPod = regexp.MustCompile(` pod="(?<namespace>[^"/]+)/(?<name>[^"]+)"|` +
+	`"pod":\{"name":"(?<name>[^"]+)","namespace":"(?<namespace>[^"]+)"`)
 
 func (n *Node) subjectOf(l logLine) *StaticPod {
 	match := refusedPod.FindStringSubmatchIndex(l.text)

@@ -206,7 +206,8 @@ func table() []rule {
 		}},
 		{find: (*diagnosis).closedPorts, repair: true, kinds: []Kind{
 			{Code: PortClosed, Alerts: []string{"MusterNoLeader"},
-				Cause: "A host cannot use the peer port of another one: its name is unknown or loopback there, a firewall refuses or drops the connection, large packets are lost, or another machine answers. " +
+				Cause: "A host cannot use the peer port of another one: its name is unknown or loopback there, " +
+					"a firewall refuses or drops the connection, large packets are lost, or another machine answers. " +
 					"This is a warning while the open connections last.",
 				Fix: "as the finding says"},
 		}},

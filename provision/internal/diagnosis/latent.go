@@ -19,8 +19,9 @@ func (d *diagnosis) readOnlyRoots() {
 	for _, h := range d.only(func(h host) bool { return h.Installed && h.ReadOnlyRoot }) {
 		d.add(Finding{
 			Where: h.Name, Code: ReadOnlyRoot, Warning: true, Needs: Inspection, Next: status,
-			What:   "the file system of /etc is read-only, so no certificate can be renewed there, and the machine may not boot again",
-			Remedy: "read the errors of the disk with " + Command{Exec, h.Name + " -- dmesg --level err"}.String() + "; repair it, and mount it writable",
+			What: "the file system of /etc is read-only, so no certificate can be renewed there, and the machine may not boot again",
+			Remedy: "read the errors of the disk with " + Command{Exec, h.Name + " -- dmesg --level err"}.String() +
+				"; repair it, and mount it writable",
 		})
 	}
 }

@@ -47,7 +47,8 @@ func RenewalAdvice(cluster *inventory.Cluster) string {
 	}
 	job := cluster.Selection()
 	if job == nil {
-		job = &inventory.Selection{Files: []string{inventoryPath(cluster)}, Names: []string{cluster.Name}, Clusters: []*inventory.Cluster{cluster}}
+		job = &inventory.Selection{Files: []string{inventoryPath(cluster)}, Names: []string{cluster.Name}}
+		job.Clusters = []*inventory.Cluster{cluster}
 	}
 	var needs []string
 	for _, c := range job.Clusters {

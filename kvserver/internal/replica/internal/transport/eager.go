@@ -21,8 +21,8 @@ func (p eagerPipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft
 		}
 		args.Entries = part.Entries
 		last, first := part.Entries[len(part.Entries)-1], &raft.Log{}
-		if last.Index >= args.LeaderCommitIndex || p.transport.Entry(last.Index+1, first) != nil { // raft knows what to do about that error
-			return future, nil
+		if last.Index >= args.LeaderCommitIndex || p.transport.Entry(last.Index+1, first) != nil {
+			return future, nil //nolint:nilerr // raft reads that entry next, and knows what to do about its error
 		}
 		if term, leader := p.transport.View(); term != args.Term || leader != p.transport.Self {
 			return future, nil
