@@ -112,7 +112,7 @@ func hostRows() []row {
 		code: "port-closed", name: "only for new connections",
 		cause: onHost(1, "iptables -A INPUT -p tcp --syn -m multiport --dports 2380 -j REJECT"),
 		says:  "firewall",
-		fix:   fixOnHost(1, openPorts),
+		fix:   fixOnHost(1, "iptables -F INPUT"),
 	}, {
 		code: "port-closed", name: "also for its own host",
 		cause: onHost(1, "iptables -A OUTPUT -p tcp -m multiport --ports 2380 -j DROP"),
