@@ -97,19 +97,19 @@ func TestTraffic(t *testing.T) {
 	}
 	l.useLargePrograms()
 	l.mustApply()
-	check("first apply", 82, 16, 6000, 148)
+	check("first apply", 88, 16, 6000, 150)
 	l.mustApply()
 	check("apply without changes", 22, 17, 131, 193)
 	l.status()
-	check("status", 16, 17, 113, 138)
+	check("status", 16, 23, 116, 141)
 	l.useLargePrograms()
 	l.mustApply()
-	check("upgrade", 49, 29, 6000, 255)
+	check("upgrade", 55, 29, 6000, 255)
 	l.putLargeValues()
 	saved := l.saveSnapshot()
 	check("backup", 3, 5, 30, 100)
 	l.mustRestore(saved, agree)
-	check("restore", 99, 40, 265, 350)
+	check("restore", 105, 40, 265, 350)
 	if got := polls.bySFTP.Load(); got != 5 {
 		t.Errorf("SFTP has carried %d files, want two binaries twice and one snapshot", got)
 	}

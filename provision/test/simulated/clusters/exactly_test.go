@@ -153,6 +153,9 @@ func (l *lab) mustListExactly(p *plan.Plan, h *simulated.Host, made map[string]s
 		if hasAccount && (path == "/etc/passwd" || path == "/etc/group") || slices.ContainsFunc(p.Of(h.Name()), isParent) {
 			continue
 		}
+		if path == "/etc/muster/operations.jsonl" && !p.Empty() { // the record of the run itself
+			continue
+		}
 		c, ok := listed[path]
 		if !ok {
 			l.t.Errorf("%s: the plan does not list the change of %s to %q", h.Name(), path, now)
