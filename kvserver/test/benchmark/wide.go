@@ -105,7 +105,8 @@ func (t table) printSummary(w io.Writer) error {
 		at, _ := slices.BinarySearchFunc(all, ratio, func(r *row, ratio float64) int { return cmp.Compare(r.ratioTo(reference), ratio) })
 		return at
 	}
-	_, err := fmt.Fprintf(w, "Of %d rows, musterd leads in %d, and is twice as fast in %d. The median ratio is %.2f. These are below %.1f:\n\n",
+	_, err := fmt.Fprintf(w,
+		"Of %d rows, musterd leads in %d, and is twice as fast in %d. The median ratio is %.2f. These are below %.1f:\n\n",
 		len(all), len(all)-below(1), len(all)-below(2), all[len(all)/2].ratioTo(reference), clearly)
 	behind := all[:below(clearly)]
 	return cmp.Or(err, table{&behind, t.references[:1]}.print(w))

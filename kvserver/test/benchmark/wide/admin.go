@@ -86,7 +86,8 @@ func (s *Suite) usersAndRoles(title string) {
 	s.single(title+"get a user", auth("UserGet", "user/get"), &pb.AuthUserGetRequest{Name: known})
 	s.single(title+"get a role", auth("RoleGet", "role/get"), &pb.AuthRoleGetRequest{Role: known})
 	s.both(title+"add and delete a user", func(via call) error {
-		return cmp.Or(via(auth("UserAdd", "user/add"), &pb.AuthUserAddRequest{Name: other, Options: &authpb.UserAddOptions{NoPassword: true}}, nil),
+		add := &pb.AuthUserAddRequest{Name: other, Options: &authpb.UserAddOptions{NoPassword: true}}
+		return cmp.Or(via(auth("UserAdd", "user/add"), add, nil),
 			via(auth("UserDelete", "user/delete"), &pb.AuthUserDeleteRequest{Name: other}, nil))
 	})
 	s.both(title+"add and delete a role", func(via call) error {
