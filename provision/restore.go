@@ -254,6 +254,7 @@ func runRestore(ctx context.Context, begun time.Time, o Options, how RestoreOpti
 		if ctx.Err() == nil {
 			_ = s.SaveReplaced(ctx) // the next run tries again
 		}
+		s.NoteWayBack()
 		return nil, failure
 	}
 	s.RememberVerified(ctx)

@@ -50,6 +50,7 @@ func endRestore(ctx context.Context, s *converge.State) error {
 		engine.Once("save/replaced", r.SaveReplaced),
 		engine.EachHost("tidy", r.Tidy),
 		engine.Once("final check", func(context.Context) error {
+			r.NoteWayBack()
 			for _, text := range restarts.Left {
 				s.Report(engine.Warning, kube.Step, "", text)
 			}

@@ -63,7 +63,7 @@ func answers() []panel {
 		Panel: Panel{"Age of the backup", backupAges, "s", "{{kind}}"}, empty: "none seen yet",
 		steps: []step{{"text", nil}}, // the limit depends on the schedule
 	}, {
-		Panel: Panel{"Next certificate ends in", `min(` + certificateEnds + `) - time()`, "s", "cluster"}, empty: unknown,
+		Panel: Panel{"Next certificate expires in", `min(` + certificateEnds + `) - time()`, "s", "cluster"}, empty: unknown,
 		steps: []step{{"red", nil}, {"orange", certificateWarning.Seconds()}, {"green", (30 * day).Seconds()}},
 	}, {
 		Panel: Panel{"Quota in use", `max(` + quotaUsed + `)`, "percentunit", "cluster"}, empty: unknown,

@@ -255,7 +255,7 @@ func TestDashboardCountsOnlyMembers(t *testing.T) {
 		}
 	}
 	text += "  promql_expr_test:\n"
-	want := map[string]int{"Members that may fail": 1, "Next certificate ends in": 6*3600 - 60}
+	want := map[string]int{"Members that may fail": 1, "Next certificate expires in": 6*3600 - 60}
 	for _, p := range answers() {
 		if value, checked := want[p.Title]; checked {
 			query := strings.ReplaceAll(p.forCluster().Query, "$cluster", "etcd")

@@ -144,7 +144,7 @@ func (a *app) start(cmd *cobra.Command) error {
 		return err
 	}
 	a.print = output.Printer{Format: a.output, Out: a.out, Err: &quietWriter{mu: &a.screen, out: a.err}}
-	if command != "muster logs" && command != "muster exec" && !strings.HasPrefix(command, "muster kubeadm") { // their output is no advice
+	if !printsUsersText(command) {
 		a.print.Edit = func(text string) string { return a.advice.Complete(text) }
 	}
 	a.askNames = func(clusters []*inventory.Cluster) error {
@@ -163,16 +163,23 @@ func formatsOf(command string) []string {
 	return []string{outputText, outputWide, outputJSON}
 }
 
+// printsUsersText reports whether the results of a command have keys, logs or scripts. A command of muster in them is no advice.
+func printsUsersText(command string) bool {
+	return isOneOf(command, "backup diff", "backup history", "exec", "kubeadm", "logs", "top")
+}
+
 // printsData reports whether the standard output of a command may be copied into a file, or comes from another program.
 func printsData(command string) bool {
-	names := []string{"backup diff", "backup history", "certs export", "completion", "ctl", "exec", "init", "kubeadm", "logs", "top"}
+	return printsUsersText(command) || isOneOf(command, "certs export", "completion", "ctl", "init")
+}
+
+func isOneOf(command string, names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(command, "muster "+name) })
 }
 
 // meetsNewMachines is false for the commands that have to answer quickly although a host is down.
 func meetsNewMachines(command string) bool {
-	name, _, _ := strings.Cut(strings.TrimPrefix(command, "muster "), " ")
-	return slices.Contains([]string{"apply", "doctor", "exec", "kubeadm", "plan", "recover", "replace", "restore", "trust"}, name)
+	return isOneOf(command, "apply", "doctor", "exec", "kubeadm", "plan", "recover", "replace", "restore", "trust")
 }
 
 func (a *app) close() {

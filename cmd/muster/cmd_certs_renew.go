@@ -95,7 +95,7 @@ func (c certs) renewOne(ctx context.Context, cluster *inventory.Cluster, flags o
 	}
 	report.Remaining = nil // the renewal has reported them
 	if report.Changes == 0 && c.brief(c.out) {
-		fmt.Fprintln(c.out, c.advice.Complete("no certificate was renewed; muster certs check shows when they end"))
+		fmt.Fprintln(c.out, c.advice.Complete("no certificate was renewed; muster certs check shows when they expire"))
 	}
 	return cmp.Or(c.done(cluster, report), remaining)
 }

@@ -87,6 +87,7 @@ func (a *app) restorePart(ctx context.Context, flags operationFlags, source back
 	if err != nil {
 		return err
 	}
+	a.print.Edit = nil // the results list keys
 	_ = a.print.Notice(nil, output.Textf("PARTIAL RESTORE: cluster %s keeps running, and only the listed keys change\n", cluster.Name))
 	keys, err := a.readPart(ctx, cluster, flags, source, part)
 	if err != nil {
@@ -139,7 +140,8 @@ func (a *app) writePart(ctx context.Context, cluster *inventory.Cluster, keys *p
 	if err != nil {
 		return err
 	}
-	if err := a.print.Notice(map[string]any{"time": time.Now(), "kind": "plan", "plan": plan}, func(w io.Writer) { printPartPlan(w, plan) }); err != nil {
+	asText := func(w io.Writer) { a.printPartPlan(w, plan) }
+	if err := a.print.Notice(map[string]any{"time": time.Now(), "kind": "plan", "plan": plan}, asText); err != nil {
 		return err
 	}
 	if err := plan.Refusal(); err != nil {
@@ -212,7 +214,7 @@ func (a *app) commandLine(cluster *inventory.Cluster, args []string) string {
 	return invocation("muster") + " " + shellword.Join(args...) + " " + inventoryFlags(cluster, len(a.selected) > 0)
 }
 
-func printPartPlan(w io.Writer, p *partial.Plan) {
+func (a *app) printPartPlan(w io.Writer, p *partial.Plan) {
 	for _, write := range p.Writes {
 		fmt.Fprintf(w, "  %-9s %s\n", write.Action, keyname.Printable(write.Key))
 	}
@@ -239,7 +241,7 @@ func printPartPlan(w io.Writer, p *partial.Plan) {
 	}
 	fmt.Fprintln(w, strings.Join(summary, ", "))
 	for _, note := range p.Notes {
-		fmt.Fprintln(w, "note:", note)
+		fmt.Fprintln(w, "note:", a.advice.Complete(note))
 	}
 }
 

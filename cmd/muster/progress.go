@@ -26,7 +26,8 @@ type reporter interface {
 // newReporter returns a live line per host on a terminal, and otherwise a lineReporter.
 func (a *app) newReporter(hosts []string) reporter {
 	if a.live() {
-		return newLiveReporter(&quietWriter{mu: &a.screen, out: raw(a.err), wait: a.wait}, a.fit(a.err).wrap, hosts, a.colorsOn(a.err))
+		columns, _ := terminalSize(a.err)
+		return newLiveReporter(&quietWriter{mu: &a.screen, out: raw(a.err), wait: a.wait}, a.fit(a.err).wrap, columns, hosts, a.colorsOn(a.err))
 	}
 	return a.lineReporter(a.err)
 }
@@ -216,7 +217,7 @@ const activityWidth = 36
 
 const liveUpdate = 100 * time.Millisecond
 
-func newLiveReporter(out io.Writer, wrap func(string) string, hosts []string, colors bool) *liveReporter {
+func newLiveReporter(out io.Writer, wrap func(string) string, columns int, hosts []string, colors bool) *liveReporter {
 	r := &liveReporter{
 		writer: progress.NewWriter(), wrap: wrap, trackers: map[string]*progress.Tracker{}, hosts: hosts, done: make(chan struct{}),
 	}
@@ -231,6 +232,7 @@ func newLiveReporter(out io.Writer, wrap func(string) string, hosts []string, co
 	}
 	r.writer.SetStyle(style)
 	r.writer.SetOutputWriter(out)
+	r.writer.SetTerminalWidth(columns) // a folded row would leave a line behind at each update
 	r.writer.SetUpdateFrequency(liveUpdate)
 	r.writer.SetSortBy(progress.SortByIndex)
 	r.writer.SetTrackerPosition(progress.PositionRight)

@@ -2,21 +2,36 @@ package main
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
+	"muster/kvserver/test/support/manual"
 	"muster/provision"
 )
 
 // The live display shows the progress of a transfer, also for a host without a line.
 func TestLiveProgress(t *testing.T) {
 	out := newWaitingWriter("controller-1  musterd: 12 MiB of 29 MiB, 4.0 MiB/s")
-	r := newLiveReporter(out, textWriter{}.wrap, []string{"controller-0"}, false)
+	r := newLiveReporter(out, textWriter{}.wrap, 0, []string{"controller-0"}, false)
 	r.Report(provision.Event{
 		Kind: provision.EventProgress, Step: "programs", Host: "controller-1", Text: "musterd: 12 MiB of 29 MiB, 4.0 MiB/s",
 	})
 	out.wait(t)
 	r.stop(true)
+}
+
+func TestLiveProgressFitsTheTerminal(t *testing.T) {
+	const columns, host = 60, "ip-10-240-0-10.eu-central-1.compute.internal"
+	out := newWaitingWriter(host)
+	r := newLiveReporter(out, textWriter{}.wrap, columns, []string{host}, true)
+	out.wait(t)
+	r.stop(true)
+	for row := range strings.SplitSeq(manual.OnScreen(out.String()), "\n") {
+		if len(row) > columns {
+			t.Errorf("a row has %d columns: %q", len(row), row)
+		}
+	}
 }
 
 // Without a terminal, a long transfer has a line every ten seconds, and a short one has none.

@@ -11,6 +11,9 @@ import (
 // Registry is the default prefix of the keys of a kube-apiserver.
 const Registry = "/registry/"
 
+// Test is the prefix of the key that muster writes, reads and deletes to verify a cluster.
+const Test = "muster/verify/"
+
 // Name is what a key belongs to. A key of Kubernetes has a Resource, and a Namespace unless it is
 // cluster-wide. Any other key has a Prefix, which is empty if the key has only one part.
 type Name struct {

@@ -27,6 +27,11 @@ type Options struct {
 	layout keyname.Layout
 }
 
+// counts leaves out muster's own test key, unless Prefix asks for it.
+func (o Options) counts(key string) bool {
+	return strings.HasPrefix(key, o.Prefix) && (!strings.HasPrefix(key, keyname.Test) || strings.HasPrefix(o.Prefix, keyname.Test))
+}
+
 func (o Options) tell(activity string, done, total int64) {
 	if o.Progress != nil {
 		o.Progress(activity, min(1, float64(done)/float64(max(total, 1))))

@@ -63,7 +63,7 @@ func newSizes(o Options) *sizes {
 
 // add is called once for each key.
 func (s *sizes) add(k Key) {
-	if !strings.HasPrefix(k.Key, s.Prefix) {
+	if !s.counts(k.Key) {
 		return
 	}
 	s.groups.of(s.layout.ParseBelow(s.Prefix, k.Key)).Add(Figures{Keys: min(k.LiveBytes, 1), LiveBytes: k.LiveBytes, OldVersions: k.OldVersions, OldBytes: k.OldBytes})
@@ -122,7 +122,7 @@ func newWrites(o Options) *writes {
 
 func (w *writes) add(key string, valueBytes int) {
 	bytes := int64(len(key) + valueBytes)
-	if w.bytes += bytes; !strings.HasPrefix(key, w.Prefix) {
+	if w.bytes += bytes; !w.counts(key) {
 		return
 	}
 	w.groups.of(w.layout.ParseBelow(w.Prefix, key)).writes++

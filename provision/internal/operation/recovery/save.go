@@ -16,7 +16,6 @@ import (
 	"muster/provision/internal/host/phase"
 	"muster/provision/internal/operation/restore"
 	"muster/provision/internal/step/datasource"
-	"muster/provision/snapshot"
 )
 
 // Resume finds the snapshot of an earlier recovery that has begun to rebuild the cluster. That snapshot is
@@ -125,7 +124,7 @@ func (r *Recovery) saveOtherHistory(ctx context.Context) error {
 		return ctx.Err()
 	}
 	r.Other, r.Past.Revision = file, max(r.Past.Revision, contents.Revision)
-	r.Report(engine.Note, "save", "", fmt.Sprintf("to return to the history of %s: muster %s", other.Host, snapshot.RestoreCommand(file)))
+	r.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: the history of %s", file, other.Host))
 	return nil
 }
 

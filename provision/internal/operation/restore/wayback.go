@@ -147,12 +147,21 @@ func (s *Restore) saveAside(ctx context.Context, begun actual.Restoring) error {
 	if !complete {
 		s.Report(engine.Warning, "save", "", "it may lack the last writes, because too few of the former members have data that can be read")
 	}
-	state := "the replaced state"
 	if begun.ID != s.id {
-		state = "the state before the restore of " + begun.Begun.Local().Format(time.DateTime)
+		s.noteWayBack("the state before the restore of " + begun.Begun.Local().Format(time.DateTime))
 	}
-	s.Report(engine.Note, "save", "", "to return to "+state+": muster "+snapshot.RestoreCommand(saved.Path))
 	return s.recordSaved(ctx, begun)
+}
+
+// NoteWayBack is for a run that ends without a report, which would have the snapshot in Before.
+func (s *Restore) NoteWayBack() {
+	if s.Before != "" {
+		s.noteWayBack("the replaced state")
+	}
+}
+
+func (s *Restore) noteWayBack(state string) {
+	s.Report(engine.Note, "save", "", "to return to "+state+": muster "+snapshot.RestoreCommand(s.Before))
 }
 
 func (s *Restore) recordSaved(ctx context.Context, begun actual.Restoring) error {
@@ -223,8 +232,6 @@ func (s *Restore) SavePresent(ctx context.Context) error {
 		return ctx.Err()
 	case err != nil:
 		s.Report(engine.Warning, "save", "", fmt.Sprintf("the present state cannot be saved (%v); its data is only moved aside", err))
-	default:
-		s.Report(engine.Note, "save", "", "to return to the present state: muster "+snapshot.RestoreCommand(s.Before))
 	}
 	if !s.plan().Inherits {
 		return nil

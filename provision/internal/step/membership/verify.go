@@ -12,13 +12,11 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"muster/provision/base/keyname"
 	"muster/provision/etcdclient"
 	"muster/provision/hint"
 	"muster/provision/internal/engine"
 )
-
-// verifyPrefix is where the key is that Verify writes, reads and deletes.
-const verifyPrefix = "muster/verify/"
 
 // errAlarmStays is not waited out: only musterd ends that alarm by itself.
 var errAlarmStays = engine.Local(hint.Add(
@@ -36,7 +34,7 @@ func (c *Cluster) Verify(ctx context.Context) (views map[string]etcdclient.View,
 	}
 	defer conversation.Close()
 	expected := c.Expected()
-	key := verifyPrefix + rand.Text()
+	key := keyname.Test + rand.Text()
 	err = conversation.Until(ctx, "", func(ctx context.Context) error {
 		if views, err = conversation.Look(ctx, c.Hosts); err != nil {
 			return err

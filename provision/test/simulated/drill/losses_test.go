@@ -85,14 +85,14 @@ func TestAnnouncedIn(t *testing.T) {
 		"controller-1: term 2\nWRITES THAT ONLY THE LOST MEMBERS HAD ARE LOST":          "{3-5}",
 		"controller-1: term 2 (another history: ITS WRITES ARE LOST)":                   "{0-2}",
 
-		"Restore all of a to revision 12\n  lost:   no write of the running cluster": "{}",
-		"Restore all of a to revision 12\n  lost:   3 revisions since the snapshot":  "{3-5}",
-		"Restore all of a to revision 13\n  lost:   all writes since the snapshot":   "{4-5}",
-		"  lost:   everything that is not in the snapshot":                           "{0-5}",
-		"  lost:   all present data: the snapshot is from another cluster":           "{0-5}",
-		"  lost:   the writes that the copy on controller-0 lacks":                   "{2-5}",
-		"controller-1: term 2\n  lost:   the writes that only the lost members had":  "{3-5}",
-		"  lost:   the writes on controller-1, which has another history":            "{0-2}",
+		"Restore all of a to revision 12\n  lost:   only what clients write from now on": "{}",
+		"Restore all of a to revision 12\n  lost:   3 revisions since the snapshot":      "{3-5}",
+		"Restore all of a to revision 13\n  lost:   all writes since the snapshot":       "{4-5}",
+		"  lost:   everything that is not in the snapshot":                               "{0-5}",
+		"  lost:   all present data: the snapshot is from another cluster":               "{0-5}",
+		"  lost:   the writes that the copy on controller-0 lacks":                       "{2-5}",
+		"controller-1: term 2\n  lost:   the writes that only the lost members had":      "{3-5}",
+		"  lost:   the writes on controller-1, which has another history":                "{0-2}",
 	} {
 		if got := m.announcedIn(text, func(name string) set { return hosts[name] }); got.String() != want {
 			t.Errorf("%q announces %v, want %s", text, got, want)

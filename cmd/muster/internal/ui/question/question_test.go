@@ -38,6 +38,7 @@ func TestFacts(t *testing.T) {
 		return f
 	}
 	copies := []provision.RecoveryCopy{{Host: "a"}, {Host: "b", Differs: true}}
+	ofTwo := []provision.RecoveryCopy{{Host: "a", Voters: 2}, {Host: "b", Voters: 2}}
 	unit := []provision.TakeoverHost{{Installer: "kubespray"}}
 	for _, test := range []struct {
 		form Form
@@ -46,14 +47,17 @@ func TestFacts(t *testing.T) {
 		{restoring("a1", nil, provision.Loss{}), "lost:   all writes since the snapshot; their number is unknown"},
 		{restoring("a1", at("a1", 43), provision.Loss{Further: []string{"x"}, OfCurrent: "x"}), "since the snapshot (3 keys -> 2)\n  pause:"},
 		{restoring("a1", at("a1", 43), provision.Loss{Further: []string{"x"}}), "3 revisions since the snapshot (3 keys -> 2)\n  lost:   x\n"},
-		{restoring("a1", at("a1", 40), provision.Loss{}), "lost:   no write"},
+		{restoring("a1", at("a1", 40), provision.Loss{}), "lost:   only what clients write from now on\n"},
 		{restoring("a1", at("b2", 41), provision.Loss{}), "lost:   all present data: the snapshot is from another cluster"},
 		{restoring("", at("b2", 41), provision.Loss{}), "lost:   everything that is not in the snapshot"},
 		{restoring("a1", at("b2", 143), provision.Loss{Begins: 140}), "pass --bump-revision 1103,"},
 		{restoring("a1", nil, provision.Loss{Newer: &provision.NewerState{Host: "b"}}), "NEWER DATA on b: muster recover keeps it"},
 		{restoring("a1", nil, provision.Loss{Newer: &provision.NewerState{Host: "b", Outvoted: true}}), "muster recover --from b keeps it"},
-		{Recover(three, provision.RecoveryChoice{Copies: copies}),
+		{Recover(three, provision.RecoveryChoice{Copies: copies, Without: []string{"c"}}),
 			"only the lost members had\n  lost:   the writes on b, which has another history"},
+		{Recover(three, provision.RecoveryChoice{Copies: copies}), "lost:   the writes that the copy on a lacks\n"},
+		{Recover(three, provision.RecoveryChoice{Copies: ofTwo[:1]}), "only the lost members had"},
+		{Recover(three, provision.RecoveryChoice{Copies: ofTwo, Without: []string{"c"}}), "lost:   the writes that the copy on a lacks\n"},
 		{Recover(three, provision.RecoveryChoice{Copies: copies, Backup: &archive.Span{History: "a.1"}}),
 			"muster restore --history a.1 keeps them"},
 		{Remove(three, "c", provision.Outlook{Members: 1, Others: 4, Working: 4}, false), "after:  4 members; 1 may fail"},

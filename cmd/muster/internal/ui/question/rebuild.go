@@ -1,7 +1,6 @@
 package question
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -22,8 +21,10 @@ func Restore(c *inventory.Cluster, l provision.Loss, age string, margin int64) F
 	f.Lost = []string{"all writes since the snapshot; their number is unknown, because no member answers"}
 	f.Undo = "the old data stays on the hosts; muster saves it if it can be read"
 	if now := l.Current; now != nil {
-		extent := cmp.Or(l.Extent(), "no write of the running cluster so far")
-		f.Lost[0] = fmt.Sprintf("%s (%s -> %d)", extent, count(int(now.Keys), "key"), l.Snapshot.Keys)
+		f.Lost[0] = "only what clients write from now on"
+		if extent := l.Extent(); extent != "" {
+			f.Lost[0] = fmt.Sprintf("%s (%s -> %d)", extent, count(int(now.Keys), "key"), l.Snapshot.Keys)
+		}
 		f.Undo = "muster saves the present state, and prints the way back"
 		f.Details = fmt.Sprintf("cluster %s (%s) is at revision %d\n", c.Name, now.ClusterID, now.Revision)
 		if l.PauseSeconds > 0 {
@@ -65,10 +66,10 @@ func Recover(c *inventory.Cluster, found provision.RecoveryChoice) Form {
 	switch {
 	case found.Complete:
 		f.Lost = []string{"no acknowledged write, unless a disk was rolled back"}
-	case len(found.Without) == 0 && len(found.Copies) >= source.Voters && source.Voters > 0:
-		f.Lost = []string{"the writes that the copy on " + source.Host + " lacks"}
-	default:
+	case len(found.Copies) < source.Voters, source.Voters == 0 && len(found.Without) > 0: // a running member's copy has no voters
 		f.Lost = []string{"the writes that only the lost members had"}
+	default:
+		f.Lost = []string{"the writes that the copy on " + source.Host + " lacks"}
 	}
 	for _, one := range found.Copies {
 		f.Details += copyText(one)
