@@ -250,7 +250,7 @@ func run(ctx context.Context, o options) error {
 		table
 		inPage string
 		write  func(io.Writer) error
-	}{{results, "table", results.print}, {everything, "summary", everything.printSummary}} {
+	}{{results, "table", results.besideEtcd().print}, {everything, "summary", everything.printSummary}} {
 		if len(*t.rows) == 0 {
 			continue
 		}

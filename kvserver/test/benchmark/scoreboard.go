@@ -36,6 +36,12 @@ func (t table) addFile(file string) error {
 	return nil
 }
 
+// besideEtcd is the table for the manual, which describes only this release.
+func (t table) besideEtcd() table {
+	rows := slices.DeleteFunc(slices.Clone(*t.rows), func(r *row) bool { return len(r.seen["etcd"]) == 0 })
+	return table{&rows, []string{"etcd"}}
+}
+
 // writeInto replaces a part of a page, which is between two comments with its name.
 func writeInto(page, name string, write func(io.Writer) error) error {
 	tableBegins, tableEnds := "<!-- make bench writes this "+name+" -->\n", "<!-- end of the "+name+" -->\n"

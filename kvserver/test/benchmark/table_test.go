@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -34,5 +35,14 @@ func TestScoreboardInItsPage(t *testing.T) {
 | status, CPU | ms | - | 8.0 | 4.0 | - | 2.00 | ` + tableEnds + "after"
 	if strings.Join(strings.Fields(string(text)), " ") != strings.Join(strings.Fields(want), " ") {
 		t.Errorf("got\n%s\nwant\n%s", text, want)
+	}
+	var shown strings.Builder
+	if err := results.besideEtcd().print(&shown); err != nil {
+		t.Fatal(err)
+	}
+	want = `| what | unit | etcd | musterd | ratio to etcd | | --- | --- | ---: | ---: | --- |
+| time | s | 4.0 | 3.0 | 1.33 (0.75 to 3.00) | | rate | /s | 4.0 | 3.0 | 0.75 (0.33 to 1.33) |`
+	if !slices.Equal(strings.Fields(shown.String()), strings.Fields(want)) {
+		t.Errorf("the manual gets\n%s", &shown)
 	}
 }
