@@ -59,12 +59,11 @@ PREFIX ?= /usr/local
 DESTDIR ?=
 HOST_ARCHS ?= amd64 arm64
 install: build man ## install them with the manual into PREFIX (/usr/local)
-	install -d $(addprefix $(DESTDIR)$(PREFIX)/,bin lib/muster share/doc/muster/docs share/man/man1 share/man/man5 share/bash-completion/completions share/zsh/site-functions share/fish/vendor_completions.d)
+	install -d $(addprefix $(DESTDIR)$(PREFIX)/,bin lib/muster share/man/man1 share/man/man5 share/bash-completion/completions share/zsh/site-functions share/fish/vendor_completions.d)
 	install -m 755 $(PROGRAMS:%=bin/%) $(DESTDIR)$(PREFIX)/bin
 	install -m 644 bin/man/*.1 $(DESTDIR)$(PREFIX)/share/man/man1
 	install -m 644 bin/man/*.5 $(DESTDIR)$(PREFIX)/share/man/man5
-	install -m 644 README.md CHANGELOG.md $(DESTDIR)$(PREFIX)/share/doc/muster
-	install -m 644 docs/*.md $(DESTDIR)$(PREFIX)/share/doc/muster/docs
+	.ci/manual $(DESTDIR)$(PREFIX)/share/doc/muster
 	bin/muster completion bash >$(DESTDIR)$(PREFIX)/share/bash-completion/completions/muster
 	bin/muster completion zsh >$(DESTDIR)$(PREFIX)/share/zsh/site-functions/_muster
 	bin/muster completion fish >$(DESTDIR)$(PREFIX)/share/fish/vendor_completions.d/muster.fish

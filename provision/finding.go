@@ -26,7 +26,7 @@ type Finding struct {
 	// Quote is the end of What, if that is a line of a log.
 	Quote string `json:"quote,omitempty"`
 	// Code names the kind of finding, Next is the command to run, and Needs is what a person must
-	// provide before it. docs/runbook.md lists the values.
+	// provide before it. docs/findings.md lists the values.
 	Code  string `json:"code,omitempty"`
 	Next  string `json:"next,omitempty"`
 	Needs string `json:"needs,omitempty"`

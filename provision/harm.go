@@ -25,7 +25,7 @@ const (
 type Harm struct {
 	Kind    HarmKind
 	Cluster string
-	// Code names the refusal; docs/runbook.md lists the values.
+	// Code names the refusal; docs/findings.md lists the values.
 	Code string
 	// Cause says what would happen, and Instead is the safe way.
 	Cause, Instead string

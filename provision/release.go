@@ -158,5 +158,5 @@ func (c releaseChange) unsupported() error {
 
 func (c releaseChange) through(minor int64) error {
 	return hint.Add(c.unsupported(),
-		fmt.Sprintf("apply the inventory with release %d.%d.0 first; docs/upgrading.md lists the releases", c.From.Major, minor))
+		fmt.Sprintf("apply the inventory with release %d.%d.0 first; CHANGELOG.md lists the releases", c.From.Major, minor))
 }

@@ -1,7 +1,6 @@
 package section
 
 import (
-	"flag"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -9,8 +8,6 @@ import (
 	"strings"
 	"testing"
 )
-
-var root = flag.String("links.root", checkout, "directory with the pages, such as that of a package")
 
 var (
 	link    = regexp.MustCompile(`\]\(([^)#\s]*)(#[^)\s]*)?\)`)
@@ -27,13 +24,13 @@ func anchors(text string) map[string]bool {
 	return found
 }
 
-func allPages(t *testing.T) (pages []string) {
+func allPages(t *testing.T, root string) (pages []string) {
 	t.Helper()
-	err := filepath.WalkDir(*root, func(path string, entry fs.DirEntry, err error) error {
+	err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
-		if isBuilt := strings.HasPrefix(entry.Name(), ".") || entry.Name() == "dist"; isBuilt && entry.IsDir() && path != *root {
+		if isBuilt := strings.HasPrefix(entry.Name(), ".") || entry.Name() == "dist"; isBuilt && entry.IsDir() && path != root {
 			return fs.SkipDir
 		}
 		if filepath.Ext(path) == ".md" {
@@ -48,8 +45,11 @@ func allPages(t *testing.T) (pages []string) {
 }
 
 // Every link from a page to another file leads somewhere.
-func TestLinks(t *testing.T) {
-	for _, page := range allPages(t) {
+func TestLinks(t *testing.T) { checkLinks(t, checkout) }
+
+func checkLinks(t *testing.T, root string) {
+	t.Helper()
+	for _, page := range allPages(t, root) {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)

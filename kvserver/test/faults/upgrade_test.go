@@ -38,7 +38,7 @@ func TestNoReleaseIsLeftOut(t *testing.T) {
 	if semver.New(report.Release()).Minor > semver.New(lastVersion).Minor+1 {
 		t.Errorf("TestRollingUpgrade lacks a release between %s and %s", lastVersion, report.Release())
 	}
-	mustHave("docs/upgrading.md", fmt.Sprintf("| %s | %.7s |", lastVersion, lastCommit))
+	mustHave("CHANGELOG.md", fmt.Sprintf("| %s | %.7s |", lastVersion, lastCommit))
 	mustHave(".ci/tools.mk", "RELEASED := "+lastCommit)
 	if _, err := os.Stat(filepath.Join("../formats/testdata", lastCommit[:7])); err != nil {
 		t.Error(err)

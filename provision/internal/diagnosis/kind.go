@@ -23,8 +23,8 @@ type Kind struct {
 	Effects Effect
 	// Alerts are those of Prometheus that can have this cause.
 	Alerts []string
-	// Cause and Fix are its row in docs/runbook.md.
-	Cause, Fix string
+	// Cause, Warning and Fix are its row in docs/findings.md. Warning says when it is only that; empty for never.
+	Cause, Warning, Fix string
 }
 
 // Effect is a consequence of a finding for the commands. They ask for an effect, and list no codes.

@@ -1,6 +1,6 @@
 package diagnosis
 
-// Code names a kind of finding. Scripts depend on the values; docs/runbook.md lists them.
+// Code names a kind of finding. Scripts depend on the values; docs/findings.md lists them.
 type Code string
 
 // The codes. Each has a row in table.
@@ -110,10 +110,11 @@ func table() []rule {
 		// Of asks first whose cluster this is. These findings hide all that follow.
 		{kinds: []Kind{
 			{Code: OtherCluster, Effects: WrongHosts | WrongData | KeepsLedger | Existed | MayHaveExisted,
-				Cause: "A host belongs to [another cluster](hosts.md#an-inventory-that-does-not-fit), is a clone, or was renamed. Or the cluster runs on other machines.",
-				Fix:   "Correct the inventory."},
+				Cause: "A host belongs to [another cluster](rules-hosts.md#an-inventory-that-does-not-fit), is a clone, or was renamed. " +
+					"Or the cluster runs on other machines.",
+				Fix: "Correct the inventory."},
 			{Code: RestoredByHand, Effects: WrongHosts | WrongData,
-				Cause: "A person has [given a member other data](restore.md#restore-by-hand).",
+				Cause: "A person has [given a member other data](rules-restore.md#restore-by-hand).",
 				Fix:   "`recover --from HOST`"},
 			{Code: NotInstalled, Effects: NotForDoctor,
 				Cause: "No host has a member.",
@@ -121,32 +122,37 @@ func table() []rule {
 		}},
 		{find: (*diagnosis).splitOff, kinds: []Kind{
 			{Code: Split, Effects: LostMember | LeavesOut,
-				Cause: "A member serves another cluster than the majority, as after a [restore by hand](restore.md#restore-by-hand).",
-				Fix:   "`replace`"},
+				Cause: "A member serves another cluster than the majority, as after a [restore by " +
+					"hand](rules-restore.md#restore-by-hand).",
+				Fix: "`replace`"},
 		}},
 		{find: (*diagnosis).clocks, kinds: []Kind{
 			{Code: ClockDiffers,
-				Cause: "A clock is wrong by more than a second. This is a warning unless a repair would refuse the host. Hosts that agree may differ from the workstation by 4 minutes.",
-				Fix:   "Set it."},
+				Cause:   "A clock is wrong by more than a second. Hosts that agree may differ from the workstation by 4 minutes.",
+				Warning: "unless a repair would refuse the host",
+				Fix:     "Set it."},
 		}},
 		{find: (*diagnosis).unreachable, kinds: []Kind{
 			{Code: HostUnreachable, Effects: MayHaveExisted, Alerts: []string{"MusterMemberDown"},
-				Cause: "SSH fails, or the host does not answer in time. [Work on the others goes on](hosts.md#while-a-host-is-away).",
-				Fix:   "Repair the access, start the machine, or enter a new one in the inventory."},
+				Cause: "SSH fails, or the host does not answer in time. [Work on the others goes " +
+					"on](rules-hosts.md#while-a-host-is-away).",
+				Fix: "Repair the access, start the machine, or enter a new one in the inventory."},
 		}},
 		{find: (*diagnosis).lostAddresses},
 		{find: (*diagnosis).closedRoutes, kinds: []Kind{
 			{Code: NotRead, Effects: Unexplained,
-				Cause: "A reading has failed, which proves neither health nor damage. This is a warning unless it can hide a problem, as with a member, a backup or the ledger.",
-				Fix:   "Correct the cause, then `status`."},
+				Cause:   "A reading has failed, which proves neither health nor damage.",
+				Warning: "unless it can hide a problem, as with a member, a backup or the ledger",
+				Fix:     "Correct the cause, then `status`."},
 		}},
 		{find: (*diagnosis).workstation, kinds: []Kind{
 			{Code: PKIMissing,
 				Cause: "The certificate directory is gone.",
 				Fix:   "Get the current one, or `certs recover`."},
 			{Code: PKIOutdated, Effects: CoversCertificates,
-				Cause: "The certificate directory has another CA than the hosts. A warning: it is [behind the hosts](security.md#an-outdated-copy).",
-				Fix:   "Get the current one, or `certs recover`."},
+				Cause:   "The certificate directory has another CA than the hosts.",
+				Warning: "if it is [behind the hosts](security.md#an-outdated-copy)",
+				Fix:     "Get the current one, or `certs recover`."},
 		}},
 		{find: (*diagnosis).unmounted, kinds: []Kind{
 			{Code: DiskUnmounted, Effects: LeavesOut, Alerts: []string{"MusterMemberDown"},
@@ -155,18 +161,21 @@ func table() []rule {
 		}},
 		{find: (*diagnosis).fullDisks, kinds: []Kind{
 			{Code: DiskFull, Effects: Degrades, Alerts: []string{"MusterDiskAlmostFull"},
-				Cause: "Less than 512 MiB, or hardly any inodes, are free for the data. This is a warning while writes work.",
-				Fix:   "Free space."},
+				Cause:   "Less than 512 MiB, or hardly any inodes, are free for the data.",
+				Warning: "while writes work",
+				Fix:     "Free space."},
 		}},
 		{find: (*diagnosis).fullSystemDisks, kinds: []Kind{
 			{Code: SystemDiskFull,
-				Cause: "Less than 256 MiB, or hardly any inodes, are free for the certificates or the scheduled snapshots. This is a warning unless a repair needs the space.",
-				Fix:   "Free space."},
+				Cause:   "Less than 256 MiB, or hardly any inodes, are free for the certificates or the scheduled snapshots.",
+				Warning: "unless a repair needs the space",
+				Fix:     "Free space."},
 		}},
 		{find: (*diagnosis).hangingDisks, kinds: []Kind{
 			{Code: DiskHangs, Effects: Degrades | LeavesOut,
-				Cause: "A write to the disk has not ended for 3 s. This is a warning while the member serves.",
-				Fix:   "Check the disk."},
+				Cause:   "A write to the disk has not ended for 3 s.",
+				Warning: "while the member serves",
+				Fix:     "Check the disk."},
 		}},
 		{find: (*diagnosis).interrupted, kinds: []Kind{
 			{Code: Interrupted, Effects: KeepsLedger,
@@ -175,9 +184,10 @@ func table() []rule {
 		}},
 		{find: (*diagnosis).unfit, hiddenBy: []Code{Interrupted}, kinds: []Kind{
 			{Code: HostUnfit,
-				Cause: "`apply` would refuse the host, as for a missing command, a login without sudo, or a new member " +
-					"[in memory](install.md#hosts). This is a warning unless a repair needs the host.",
-				Fix: "as the finding says"},
+				Cause: "`apply` would refuse the host, as for a missing command, a login without sudo, or a new member [in " +
+					"memory](requirements.md#hosts).",
+				Warning: "unless a repair needs the host",
+				Fix:     "as the finding says"},
 		}},
 		{find: (*diagnosis).leftBehind, kinds: []Kind{
 			{Code: LeftRunning,
@@ -206,23 +216,25 @@ func table() []rule {
 		}},
 		{find: (*diagnosis).closedPorts, repair: true, kinds: []Kind{
 			{Code: PortClosed, Alerts: []string{"MusterNoLeader"},
-				Cause: "A host cannot use the peer port of another one: its name is unknown or loopback there, " +
-					"a firewall refuses or drops the connection, large packets are lost, or another machine answers. " +
-					"This is a warning while the open connections last.",
-				Fix: "as the finding says"},
+				Cause: "A host cannot use the peer port of another one: its name is unknown or loopback there, a firewall refuses or " +
+					"drops the connection, large packets are lost, or another machine answers.",
+				Warning: "while the open connections last",
+				Fix:     "as the finding says"},
 		}},
 		{find: (*diagnosis).denied, repair: true, kinds: []Kind{
 			{Code: AuthDenied, Alerts: []string{"MusterBackupOld"},
-				Cause: "[Authentication](security.md) is on, and refuses muster's user.",
+				Cause: "[Authentication](security.md#users-and-roles) is on, and refuses muster's user.",
 				Fix:   "`ctl`, to add that user with the role root"},
 		}},
 		{find: (*diagnosis).cannotStart, repair: true, kinds: []Kind{
 			{Code: KubeletStopped, Effects: ShowsChanges | NoRestart | Degrades, Alerts: []string{"MusterMemberDown"},
-				Cause: "The kubelet of a stacked member does not run. This is a warning while the member does.",
-				Fix:   "`exec`, to start it"},
+				Cause:   "The kubelet of a stacked member does not run.",
+				Warning: "while the member does",
+				Fix:     "`exec`, to start it"},
 			{Code: PortTaken, Alerts: []string{"MusterMemberDown"},
-				Cause: "Another process listens at a port of the member. A warning: an enabled etcd would take one at the next boot.",
-				Fix:   "Stop that process; for a unit `systemctl disable --now`."},
+				Cause:   "Another process listens at a port of the member.",
+				Warning: "if an enabled etcd would take one at the next boot",
+				Fix:     "Stop that process; for a unit `systemctl disable --now`."},
 			{Code: CannotStart, Alerts: []string{"MusterMemberDown"},
 				Cause: "The account of the member is gone, or a file that it needs is missing or closed to it.",
 				Fix:   "`apply`"},
@@ -288,44 +300,51 @@ func table() []rule {
 		{find: (*diagnosis).quorumFirst, repair: true},
 		{find: (*diagnosis).refusedPods, repair: true, kinds: []Kind{
 			{Code: PodRefused, Effects: ShowsChanges,
-				Cause: "The kubelet has refused a static pod, usually because the [requests](sizing.md#requests-and-limits) do not fit together. " +
-					"This is a warning unless it is the member, the kube-apiserver, the controller manager or the scheduler.",
-				Fix: "Lower the requests, and `apply`; or correct what the kubelet names, and restart it."},
+				Cause: "The kubelet has refused a static pod, usually because the [requests](sizing.md#requests-and-limits) do not fit " +
+					"together.",
+				Warning: "unless it is the member, the kube-apiserver, the controller manager or the scheduler",
+				Fix:     "Lower the requests, and `apply`; or correct what the kubelet names, and restart it."},
 		}},
 		{find: (*diagnosis).apiServers, repair: true, hiddenBy: noCertificates, kinds: []Kind{
 			{Code: APIServerLockedOut,
 				Cause: "The members serve, but a kube-apiserver cannot use them, or lacks a file for its next connection.",
 				Fix:   "`certs renew`, `apply` or `doctor`, by the cause"},
 			{Code: APIServerOutdated, Effects: ShowsChanges,
-				Cause: "A kube-apiserver started before its CA file changed, its `--etcd-servers` differs from the members, or its next start lacks a file or has other flags. This is a warning.",
-				Fix:   "`apply`; for a systemd unit, set the printed flag"},
+				Cause: "A kube-apiserver started before its CA file changed, its `--etcd-servers` differs from the members, or its next " +
+					"start lacks a file or has other flags.",
+				Warning: "yes",
+				Fix:     "`apply`; for a systemd unit, set the printed flag"},
 			{Code: APIServerNotReady, Effects: ShowsChanges,
-				Cause: "A kube-apiserver has no process, keeps crashing, renews no lease, cannot reach a member or the cluster for its events, " +
-					"or is not ready. This is a warning unless no kube-apiserver can write.",
-				Fix: "Correct what the quoted error names."},
+				Cause: "A kube-apiserver has no process, keeps crashing, renews no lease, cannot reach a member or the cluster for its " +
+					"events, or is not ready.",
+				Warning: "unless no kube-apiserver can write",
+				Fix:     "Correct what the quoted error names."},
 		}},
 		{find: (*diagnosis).lostKubernetes, repair: true, kinds: []Kind{
 			{Code: KubernetesLost, Effects: ShowsChanges | FailsJob,
-				Cause: "The [Kubernetes that the cluster held](#all-objects-are-gone) was deleted, " +
-					"or a kube-apiserver has another `--etcd-prefix`.",
+				Cause: "The [Kubernetes that the cluster held](runbook.md#all-objects-are-gone) was deleted, or a kube-apiserver has " +
+					"another `--etcd-prefix`.",
 				Fix: "`restore`, or correct the flag; `status --accept-new-kubernetes` if it is intended"},
 		}},
 		{find: (*diagnosis).rivals, repair: true},
 		{find: (*diagnosis).wouldNotStart, repair: true, kinds: []Kind{
 			{Code: WouldNotStart, Effects: ShowsChanges | NoRestart | Degrades,
-				Cause: "The member runs, but its unit is disabled, it lacks its binary, its account or a file, or a trial of its start fails. " +
-					"This is a warning. Do not reboot the host.",
-				Fix: "`apply`"},
+				Cause: "The member runs, but its unit is disabled, it lacks its binary, its account or a file, or a trial of its start " +
+					"fails. Do not reboot the host.",
+				Warning: "yes",
+				Fix:     "`apply`"},
 		}},
 		{find: (*diagnosis).growthLimited, repair: true, kinds: []Kind{
 			{Code: GrowthLimited, Alerts: []string{"MusterGrowthLimited"},
-				Cause: "The growth of one resource is refused. This is a warning.",
-				Fix:   "Stop its client and delete objects, or compact."},
+				Cause:   "The growth of one resource is refused.",
+				Warning: "yes",
+				Fix:     "Stop its client and delete objects, or compact."},
 		}},
 		{find: (*diagnosis).quotaAlmostFull, repair: true, hiddenBy: []Code{NoSpace, GrowthLimited}, kinds: []Kind{
 			{Code: QuotaAlmostFull, Alerts: []string{"MusterDatabaseAlmostFull"},
-				Cause: "At least 80% of the quota is in use. This is a warning.",
-				Fix:   "Compact, or raise the quota."},
+				Cause:   "At least 80% of the quota is in use.",
+				Warning: "yes",
+				Fix:     "Compact, or raise the quota."},
 		}},
 		{find: (*diagnosis).sealed, hiddenBy: []Code{Interrupted, WritesBlocked}, kinds: []Kind{
 			{Code: WritesBlocked, Alerts: []string{"MusterCorruptAlarm"},
@@ -334,158 +353,191 @@ func table() []rule {
 		}},
 		{find: (*diagnosis).backupDirs, kinds: []Kind{
 			{Code: BackupNotShared, Effects: PassesDoctor, Alerts: []string{"MusterBackupNotShared"},
-				Cause: "A host sees another directory at `backup.to` than the others, or none. This is a warning unless its member leads.",
-				Fix:   "Mount the file server there, and restart the member."},
+				Cause:   "A host sees another directory at `backup.to` than the others, or none.",
+				Warning: "unless its member leads",
+				Fix:     "Mount the file server there, and restart the member."},
 		}},
 		{find: (*diagnosis).backups, kinds: []Kind{
 			{Code: BackupBroken, Alerts: []string{"MusterContinuousBackupBehind", "MusterContinuousBackupDamaged"},
-				Cause: "The continuous backup is 30 intervals late or cannot be restored, or a scheduled snapshot has failed. A warning: it is not verified, has lost an object, lacks a recent snapshot, or cannot delete.",
-				Fix:   "`logs`"},
+				Cause:   "The continuous backup is 30 intervals late or cannot be restored, or a scheduled snapshot has failed.",
+				Warning: "if it is not verified, has lost an object, lacks a recent snapshot, or cannot delete",
+				Fix:     "`logs`"},
 		}},
 		{find: (*diagnosis).starved, kinds: []Kind{
 			{Code: SlowProcessor, Effects: Degrades, Alerts: []string{"MusterSlowWrites"},
-				Cause: "The member is [much slower than the others](guarantees.md#slow-members) or has slow fsyncs, because it waits for a CPU. " +
-					"This is a warning.",
-				Fix: "Stop or limit other programs."},
+				Cause: "The member is [much slower than the others](guarantees.md#slow-members) or has slow fsyncs, because it waits for " +
+					"a CPU.",
+				Warning: "yes",
+				Fix:     "Stop or limit other programs."},
 		}},
 		{find: (*diagnosis).slowDisks, kinds: []Kind{
 			{Code: SlowDisk, Effects: Degrades, Alerts: []string{"MusterSlowDisk", "MusterSlowWrites"},
-				Cause: "The median of the latest fsyncs takes 100 ms, or 25 ms and ten times as long as on another member. This is a warning. " +
-					"If the others are fast, [they take over](guarantees.md#slow-members).",
-				Fix: "`doctor`"},
+				Cause: "The median of the latest fsyncs takes 100 ms, or 25 ms and ten times as long as on another member. If the others " +
+					"are fast, [they take over](guarantees.md#slow-members).",
+				Warning: "yes",
+				Fix:     "`doctor`"},
 		}},
 		{find: (*diagnosis).lagging, kinds: []Kind{
 			{Code: MemberLags, Effects: Degrades | Unexplained,
-				Cause: "The member is 5 s or more behind the leader. This is a warning while it serves.",
-				Fix:   "`doctor`"},
+				Cause:   "The member is 5 s or more behind the leader.",
+				Warning: "while it serves",
+				Fix:     "`doctor`"},
 		}},
 		{find: (*diagnosis).slowWrites, hiddenBy: []Code{DiskHangs, SlowProcessor, SlowDisk, MemberLags}, kinds: []Kind{
 			{Code: SlowNetwork, Alerts: []string{"MusterSlowWrites"},
-				Cause: "A member waits 400 ms for a majority, or `doctor` finds a round trip too slow for the timeouts. This is a warning.",
-				Fix:   "`doctor`"},
+				Cause:   "A member waits 400 ms for a majority, or `doctor` finds a round trip too slow for the timeouts.",
+				Warning: "yes",
+				Fix:     "`doctor`"},
 		}},
 		{find: (*diagnosis).crashes, kinds: []Kind{
 			{Code: MemberRestarted, Effects: Degrades,
-				Cause: "The member has crashed within the last hour. This is a warning below three crashes in ten minutes.",
-				Fix:   "`logs`"},
+				Cause:   "The member has crashed within the last hour.",
+				Warning: "below three crashes in ten minutes",
+				Fix:     "`logs`"},
 		}},
 		{find: (*diagnosis).elections, kinds: []Kind{
 			{Code: FrequentElections, Alerts: []string{"MusterLeaderChanges"},
-				Cause: "The leader has changed 4 times in 15 minutes. This is a warning.",
-				Fix:   "`doctor`"},
+				Cause:   "The leader has changed 4 times in 15 minutes.",
+				Warning: "yes",
+				Fix:     "`doctor`"},
 		}},
 		{find: (*diagnosis).secondManifests, kinds: []Kind{
 			{Code: SecondManifest, Effects: Overrides,
 				Cause: "A copy such as `etcd.yaml.bak` or `kube-apiserver.yaml.old` lies beside a manifest, and the kubelet may run it. " +
-					"This is a warning. While a copy of the member's manifest differs from it, `apply` exits with 1.",
-				Fix: "`exec`, to move it away"},
+					"While a copy of the member's manifest differs from it, `apply` exits with 1.",
+				Warning: "yes",
+				Fix:     "`exec`, to move it away"},
 		}},
 		{find: (*diagnosis).settings, hiddenBy: []Code{Interrupted}, kinds: []Kind{
 			{Code: SettingsDiffer, Effects: ShowsChanges | Overrides,
-				Cause: "The flags in effect differ from the inventory. This is a warning. While a systemd drop-in overrides them, `apply` exits with 1.",
-				Fix:   "`plan`; move the settings of a drop-in to the inventory"},
+				Cause:   "The flags in effect differ from the inventory. While a systemd drop-in overrides them, `apply` exits with 1.",
+				Warning: "yes",
+				Fix:     "`plan`; move the settings of a drop-in to the inventory"},
 		}},
 		{find: (*diagnosis).installationDiffers, repair: true, hiddenBy: noPKI, kinds: []Kind{
 			{Code: InstallationDiffers, Effects: ShowsChanges,
-				Cause: "A file or a timer of the installation is missing, changed or not in effect. This is a warning. `doctor` also reports mixed versions, and half an installation.",
-				Fix:   "`apply`"},
+				Cause: "A file or a timer of the installation is missing, changed or not in effect. `doctor` also reports mixed " +
+					"versions, and half an installation.",
+				Warning: "yes",
+				Fix:     "`apply`"},
 		}},
 		{find: (*diagnosis).readOnlyRoots, kinds: []Kind{
 			{Code: ReadOnlyRoot,
-				Cause: "The file system of `/etc` is read-only, usually after an error of the disk. The next renewal will fail. This is a warning.",
-				Fix:   "Repair the disk, and mount it writable."},
+				Cause:   "The file system of `/etc` is read-only, usually after an error of the disk. The next renewal will fail.",
+				Warning: "yes",
+				Fix:     "Repair the disk, and mount it writable."},
 		}},
 		{find: (*diagnosis).noRestarts, kinds: []Kind{
 			{Code: RestartOff,
-				Cause: "A drop-in keeps systemd from starting the member again after a crash. This is a warning.",
-				Fix:   "Delete `Restart=` there."},
+				Cause:   "A drop-in keeps systemd from starting the member again after a crash.",
+				Warning: "yes",
+				Fix:     "Delete `Restart=` there."},
 		}},
 		{find: (*diagnosis).deadEndpoints, kinds: []Kind{
 			{Code: EndpointDead,
-				Cause: "A kube-apiserver is ready, but no control-plane node reaches one at the `controlPlaneEndpoint`. This is a warning.",
-				Fix:   "Repair the load balancer, the virtual IP or the DNS name."},
+				Cause:   "A kube-apiserver is ready, but no control-plane node reaches one at the `controlPlaneEndpoint`.",
+				Warning: "yes",
+				Fix:     "Repair the load balancer, the virtual IP or the DNS name."},
 		}},
 		{find: (*diagnosis).newDataDirs, kinds: []Kind{
 			{Code: DataDirChanged,
-				Cause: "The inventory has a [new data directory](hosts.md#move-the-data). This is a warning.",
-				Fix:   "`apply`"},
+				Cause:   "The inventory has a [new data directory](hosts.md#move-the-data).",
+				Warning: "yes",
+				Fix:     "`apply`"},
 		}},
 		{find: (*diagnosis).relatives, kinds: []Kind{
 			{Code: IsCopy, Effects: NotForDoctor,
-				Cause: "The cluster is a [copy](restore.md#a-drill-or-staging) without a continuous backup. This is a warning.",
-				Fix:   "Set another `backup.to`."},
+				Cause:   "The cluster is a [copy](restore.md#a-drill-or-staging) without a continuous backup.",
+				Warning: "yes",
+				Fix:     "Set another `backup.to`."},
 		}},
 		{find: (*diagnosis).expiring, hiddenBy: noCertificates, kinds: []Kind{
 			{Code: CertificatesExpire, Effects: CoversCertificates, Alerts: []string{"MusterCertificateExpires"},
-				Cause: "A certificate [ends soon](certificates.md#check). This is a warning.",
-				Fix:   "`certs renew`; for the CA `certs rotate-ca`"},
+				Cause:   "A certificate [expires soon](rules-certificates.md#thresholds).",
+				Warning: "yes",
+				Fix:     "`certs renew`; for the CA `certs rotate-ca`"},
 		}},
 		{find: (*diagnosis).keyAway, hiddenBy: []Code{CAKeyMissing, PKIOutdated, CertificatesExpired, CertificatesExpire}, kinds: []Kind{
 			{Code: CAKeyMissing, Effects: StopsSigning | Ignorable | FailsJob,
-				Cause: "The CA key is not there. This is a warning until a repair needs a new certificate.",
-				Fix:   "Put it back, or `certs rotate-ca`."},
+				Cause:   "The CA key is not there.",
+				Warning: "until a repair needs a new certificate",
+				Fix:     "Put it back, or `certs rotate-ca`."},
 		}},
 		{find: (*diagnosis).outlived, hiddenBy: append(noCertificates, CertificatesExpire, CAKeyMissing), kinds: []Kind{
 			{Code: NoRenewal, Effects: Ignorable,
-				Cause: "Nothing renews the certificates. `status` reports that only if they end over 30 days before that of a kube-apiserver, as after a plain `kubeadm upgrade`. This is a warning.",
-				Fix:   "`certs renew --all`, and [schedule the renewal](certificates.md#renew-unattended)."},
+				Cause: "Nothing renews the certificates. `status` reports that only if they expire over 30 days before that of a " +
+					"kube-apiserver, as after a plain `kubeadm upgrade`.",
+				Warning: "yes",
+				Fix:     "`certs renew --all`, and [schedule the renewal](certificates.md#renew-unattended)."},
 		}},
 		{find: (*diagnosis).overdue, hiddenBy: append(noCertificates, CertificatesExpire, CAKeyMissing, NoRenewal), kinds: []Kind{
 			{Code: RenewalOverdue,
-				Cause: "The certificates of the members have been due for eight days, so no job renews them. This is a warning.",
-				Fix:   "`certs renew`, and [schedule the renewal](certificates.md#renew-unattended)."},
+				Cause:   "The certificates of the members have been due for eight days, so no job renews them.",
+				Warning: "yes",
+				Fix:     "`certs renew`, and [schedule the renewal](certificates.md#renew-unattended)."},
 		}},
 		{find: (*diagnosis).servingCertificates, kinds: []Kind{
 			{Code: APIServerExpires,
-				Cause: "The certificate that a kube-apiserver shows to its clients ends within 30 days. kubeadm's last one year. This is a warning.",
-				Fix:   "`exec`, to renew them and restart the pods"},
+				Cause:   "The certificate that a kube-apiserver shows to its clients expires within 30 days. kubeadm's last one year.",
+				Warning: "yes",
+				Fix:     "`exec`, to renew them and restart the pods"},
 		}},
 		{find: (*diagnosis).diskPressure, kinds: []Kind{
 			{Code: DiskPressure, Effects: FailsJob,
-				Cause: "A disk with files of muster is close to the limit at which the kubelet evicts pods. This is a warning.",
-				Fix:   "Free space."},
+				Cause:   "A disk with files of muster is close to the limit at which the kubelet evicts pods.",
+				Warning: "yes",
+				Fix:     "Free space."},
 		}},
 		{find: (*diagnosis).snapshotRoom, kinds: []Kind{
 			{Code: NoSnapshotRoom, Effects: FailsJob,
-				Cause: "The next scheduled snapshots would not leave [enough of their disk](backup-restore.md) free, so they fail. This is a warning.",
-				Fix:   "Free space, or change `backup.directory`."},
+				Cause: "The next scheduled snapshots would not leave [enough of their disk](rules-backup.md#scheduled-snapshots) free, " +
+					"so they fail.",
+				Warning: "yes",
+				Fix:     "Free space, or change `backup.directory`."},
 		}},
 		{find: (*diagnosis).handedOutKeys, hiddenBy: noCertificates, kinds: []Kind{
 			{Code: KeyHandedOut,
-				Cause: "An earlier `monitoring` has written a key that can read and delete all data, and the members trust it. This is a warning.",
-				Fix:   "`monitoring`, and give the files to Prometheus; then `certs rotate-ca`."},
+				Cause:   "An earlier `monitoring` has written a key that can read and delete all data, and the members trust it.",
+				Warning: "yes",
+				Fix:     "`monitoring`, and give the files to Prometheus; then `certs rotate-ca`."},
 		}},
 		{find: (*diagnosis).copies, hiddenBy: noCertificates, kinds: []Kind{
 			{Code: CopyOutdated, Effects: FailsJob,
-				Cause: "An [exported certificate](certificates.md#keep-exported-certificates-valid) is due, or is from before a change of the CA. " +
-					"This is a warning.",
-				Fix: "`certs export` or `monitoring`; give the files to the client."},
+				Cause: "An [exported certificate](certificates.md#keep-exported-certificates-valid) is due, or is from before a change " +
+					"of the CA.",
+				Warning: "yes",
+				Fix:     "`certs export` or `monitoring`; give the files to the client."},
 		}},
 		{find: (*diagnosis).clientCertificates, hiddenBy: noCertificates, kinds: []Kind{
 			{Code: ClientExpires, Effects: FailsJob, Alerts: []string{"MusterClientCertificateExpires"},
-				Cause: "A client presents a certificate to musterd that [ends soon](certificates.md#check), or has expired. This is a warning.",
-				Fix:   "Give it a new one."},
+				Cause: "A client presents a certificate to musterd that [expires soon](rules-certificates.md#thresholds), or has " +
+					"expired.",
+				Warning: "yes",
+				Fix:     "Give it a new one."},
 		}},
 		{find: (*diagnosis).behindHosts, hiddenBy: noPKI},
 		{find: (*diagnosis).kubernetesKeys, hiddenBy: noPKI, kinds: []Kind{
 			{Code: KubernetesKeysDiffer, Effects: ShowsChanges,
-				Cause: "The [keys of Kubernetes](kubernetes.md#save-the-keys-of-kubernetes) on a node are not the saved ones. This is a warning unless stored Secrets need a key that the node lacks.",
-				Fix:   "`apply`; after a plain `kubeadm init`, [put the saved keys back](cluster-down.md#a-lost-control-plane)"},
+				Cause:   "The [keys of Kubernetes](kubernetes.md#save-the-keys-of-kubernetes) on a node are not the saved ones.",
+				Warning: "unless stored Secrets need a key that the node lacks",
+				Fix:     "`apply`; after a plain `kubeadm init`, [put the saved keys back](cluster-down.md#a-lost-control-plane)"},
 		}},
 		{find: (*diagnosis).unfinished, hiddenBy: []Code{Interrupted, WritesBlocked}, kinds: []Kind{
 			{Code: NotFinished,
-				Cause: "A restore, recovery or adoption was interrupted before it stopped the members, or after it started the new ones. " +
-					"This is a warning unless Kubernetes may still need its restart.",
-				Fix: "`apply`; for an adoption `adopt`"},
+				Cause:   "A restore, recovery or adoption was interrupted before it stopped the members, or after it started the new ones.",
+				Warning: "unless Kubernetes may still need its restart",
+				Fix:     "`apply`; for an adoption `adopt`"},
 		}},
 		// Of adds these in any case.
 		{kinds: []Kind{
 			{Code: AccessRemains,
-				Cause: "A [removed person](security.md#remove-a-person) still has keys that work. This is a warning.",
-				Fix:   "`apply`, then `certs rotate-ca`"},
+				Cause:   "A [removed person](security.md#remove-a-person) still has keys that work.",
+				Warning: "yes",
+				Fix:     "`apply`, then `certs rotate-ca`"},
 			{Code: RotationUnfinished,
-				Cause: "A replacement of the CA has not ended. This is a warning.",
-				Fix:   "`certs rotate-ca`"},
+				Cause:   "A replacement of the CA has not ended.",
+				Warning: "yes",
+				Fix:     "`certs rotate-ca`"},
 		}},
 		// The active measurements of doctor, and the open points after the first apply.
 		{kinds: []Kind{
@@ -511,8 +563,9 @@ func table() []rule {
 				Cause: "A check or a measurement was not possible.",
 				Fix:   "Correct the cause, then `doctor`."},
 			{Code: NoRemoteBackup, Only: Doctor, Effects: Ignorable,
-				Cause: "No backup is known to be off the hosts. This is a warning.",
-				Fix:   "Set `backup.to`."},
+				Cause:   "No backup is known to be off the hosts.",
+				Warning: "yes",
+				Fix:     "Set `backup.to`."},
 			{Code: NoKubernetesKeys, Only: Doctor, Effects: Ignorable,
 				Cause: "The [keys of Kubernetes](kubernetes.md#save-the-keys-of-kubernetes) are not saved yet, so a backup does not bring it back.",
 				Fix:   "`apply`, when the control plane runs."},

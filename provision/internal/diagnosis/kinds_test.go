@@ -14,9 +14,9 @@ import (
 	"muster/provision/inventory"
 )
 
-var update = flag.Bool("update", false, "write the codes in the runbook again")
+var update = flag.Bool("update", false, "write the codes in the manual again")
 
-const runbook = "../../../docs/runbook.md"
+const page = "../../../docs/findings.md"
 
 func textOf(t *testing.T, pattern string) (text string) {
 	t.Helper()
@@ -39,7 +39,7 @@ func TestEveryCodeHasOneRow(t *testing.T) {
 	alerts := textOf(t, "../../../templates/alerts.yml*")
 	for _, k := range Kinds() {
 		if rows = append(rows, string(k.Code)); k.Cause == "" || k.Fix == "" {
-			t.Errorf("%s lacks its texts for the runbook", k.Code)
+			t.Errorf("%s lacks its texts for the manual", k.Code)
 		}
 		for _, alert := range k.Alerts {
 			if !strings.Contains(alerts, "alert: "+alert+"\n") {
@@ -64,30 +64,30 @@ func TestInventoryAcceptsTheIgnorableCodes(t *testing.T) {
 	}
 }
 
-func TestRunbookHasTheCodes(t *testing.T) {
+func TestManualHasTheCodes(t *testing.T) {
 	var b strings.Builder
-	b.WriteString("| code | cause | next command | alerts |\n|---|---|---|---|\n")
+	b.WriteString("| code | cause | only a warning | next command | alerts |\n|---|---|---|---|---|\n")
 	for _, k := range Kinds() {
 		code, alerts := "`"+string(k.Code)+"`", []string{}
 		if k.Only != "" {
 			code += " (`" + string(k.Only) + "`)"
 		}
 		for _, alert := range k.Alerts {
-			alerts = append(alerts, fmt.Sprintf("[%s](#%s)", strings.TrimPrefix(alert, "Muster"), strings.ToLower(alert)))
+			alerts = append(alerts, fmt.Sprintf("[%s](runbook.md#%s)", strings.TrimPrefix(alert, "Muster"), strings.ToLower(alert)))
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", code, k.Cause, k.Fix, strings.Join(alerts, ", "))
+		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", code, k.Cause, k.Warning, k.Fix, strings.Join(alerts, ", "))
 	}
-	section.Check(t, runbook, b.String(), *update)
+	section.Check(t, page, b.String(), *update)
 }
 
-func TestRunbookHasTheRefusals(t *testing.T) {
+func TestManualHasTheRefusals(t *testing.T) {
 	reasons := regexp.MustCompile(`\bReason = "([a-z-]+)"`).FindAllStringSubmatch(textOf(t, "refusal.go"), -1)
 	if len(reasons) == 0 {
 		t.Fatal("no reason was found")
 	}
 	for _, match := range reasons {
-		if !strings.Contains(textOf(t, runbook), "\n| `"+match[1]+"` |") {
-			t.Errorf("the runbook lacks the refusal %s", match[1])
+		if !strings.Contains(textOf(t, page), "\n| `"+match[1]+"` |") {
+			t.Errorf("the manual lacks the refusal %s", match[1])
 		}
 	}
 }

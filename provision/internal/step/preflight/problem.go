@@ -15,7 +15,7 @@ type Problem struct {
 	Host string
 	Text string // the cause
 	Hint string // the fix
-	// Code is that of a finding; docs/runbook.md lists the values.
+	// Code is that of a finding; docs/findings.md lists the values.
 	Code string
 }
 

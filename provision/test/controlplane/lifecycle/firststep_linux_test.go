@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	adoptGuide = "adopt.md"
+	adoptGuide  = "adopt.md"
+	eventsGuide = "../examples/kubernetes-events/README.md"
 	// kubeadmsEtcd prints the process and the files of an etcd that muster must not touch.
 	kubeadmsEtcd = "pgrep -x etcd; cd /etc/kubernetes; sha256sum manifests/etcd.yaml pki/etcd/* pki/apiserver-etcd-client.*"
 	// leftovers prints muster's programs, units and images.
@@ -65,7 +66,7 @@ func (c *cluster) configureAPIServers(fields string) {
 	patch, _ := json.Marshal(map[string]any{"data": map[string]string{"ClusterConfiguration": string(text)}})
 	first.Write("/root/patch.json", string(patch))
 	c.await(first.Run, kubectl+"-n kube-system patch configmap kubeadm-config --patch-file patch.json")
-	c.follow(adoptGuide, switchHeading)
+	c.follow(eventsGuide, switchHeading)
 	c.serves(c.nodes...)
 }
 
@@ -86,9 +87,9 @@ func (c *cluster) storesEvents(port, otherPort string) {
 
 func (c *cluster) moveEvents() {
 	const heading = "Move only the events"
-	c.Write("events.yaml", c.block(adoptGuide, heading, "yaml"))
-	c.follow(adoptGuide, heading)
-	c.configureAPIServers(c.block(adoptGuide, switchHeading, "yaml"))
+	c.Write("events.yaml", c.block(eventsGuide, heading, "yaml"))
+	c.follow(eventsGuide, heading)
+	c.configureAPIServers(c.block(eventsGuide, switchHeading, "yaml"))
 	c.storesEvents("2479", "2379")
 	c.contains(c.Must("muster -f events.yaml status; muster -f events.yaml plan"), "nothing to do")
 }
@@ -96,7 +97,7 @@ func (c *cluster) moveEvents() {
 func (c *cluster) returnEvents() {
 	c.configureAPIServers("apiServer: {}")
 	c.storesEvents("2379", "2479")
-	c.follow(adoptGuide, "Remove the cluster for events")
+	c.follow(eventsGuide, "Remove the cluster for events")
 	c.serves(c.nodes...)
 	c.hasNoLeftovers()
 }

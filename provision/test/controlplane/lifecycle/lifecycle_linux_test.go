@@ -239,7 +239,7 @@ spec:
 func (c *cluster) upgradeMuster() {
 	upgrade := func() {
 		c.Must("echo next release >>bin/musterd")
-		c.changes("sha256sum </proc/$("+memberProcess+")/exe", func() { c.follow(guide, "Upgrade muster") })
+		c.changes("sha256sum </proc/$("+memberProcess+")/exe", func() { c.Must("muster apply --yes") })
 		c.settled(c.nodes...)
 	}
 	if !c.stacked {

@@ -6,7 +6,7 @@ import (
 )
 
 func (c *cluster) rotateCA() {
-	out := c.follow(guide, "Replace the CA")
+	out := c.Must("muster certs rotate-ca --yes")
 	c.checker.FirstWrite = 30 * time.Second // later the kubelet restarts a kube-apiserver that is locked out
 	c.settled(c.nodes...)
 	c.checker.FirstWrite = 0
@@ -23,7 +23,7 @@ func (c *cluster) restore() {
 	for range 3 { // the EndpointSlice gets a generation that one more rollout does not reach
 		c.serves(c.nodes...)
 	}
-	c.follow(guide, "Restore", "before.db", "before.db --yes-lose-writes kubernetes")
+	c.Must("muster restore before.db --yes-lose-writes kubernetes")
 	c.writer.KeepOnly(saved)
 	c.settled(c.nodes...)
 }

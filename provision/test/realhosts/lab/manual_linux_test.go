@@ -20,6 +20,9 @@ var (
 	inPart = flag.Bool("lab.part", false, "set by TestManual for the process that runs one of its parts")
 )
 
+// terminal in a marker asks for the short form of an output.
+const terminal = "terminal"
+
 // yesOrNo is answered with y.
 const yesOrNo = "Continue? [y/N] "
 
@@ -58,7 +61,8 @@ func part(t *testing.T, name string, test func(*testing.T)) {
 func TestManual(t *testing.T) {
 	part(t, "tutorial", func(t *testing.T) {
 		r := newReader(t, 10, 11, 12, 20, 21, 22)
-		r.follow("docs/tutorial.md", "docs/runbook.md", "docs/certificates.md", "docs/restore.md")
+		r.follow("docs/tutorial.md", "docs/runbook.md", "docs/certificates.md", "docs/backup-restore.md", "docs/monitoring.md")
+		r.follow("docs/restore.md")
 		r.follow("docs/hosts.md") // moves the cluster to other machines
 	})
 	part(t, "disasters", func(t *testing.T) {
@@ -72,7 +76,7 @@ func TestManual(t *testing.T) {
 	part(t, "etcd", func(t *testing.T) {
 		r := newReader(t, 10, 11, 12)
 		r.etcd = testenv.Program(t, "etcd")
-		r.follow("docs/tutorial.md")
+		r.follow("docs/tutorial.md", "docs/backup-restore.md", "docs/monitoring.md")
 		r.editInventory("muster.yaml", "kubernetes: {}\n") // its machine is lost, too
 		r.from, r.until = "lost-cluster", "lost-control-plane"
 		r.follow("docs/cluster-down.md")
@@ -93,13 +97,13 @@ func (r *reader) follow(pages ...string) {
 	for _, name := range pages {
 		page, followed := manual.Read(r.t, filepath.Join("../../../..", name)), false
 		follows := r.from == ""
-		r.onTerminal = name == "docs/tutorial.md"
 		for i, b := range page.Blocks {
 			argument, marks := strings.CutPrefix(b.Text, "make test-manual")
 			if argument = strings.TrimPrefix(argument, ": "); argument != "" {
 				follows = argument == r.from || follows && argument != r.until
 			}
 			if marks && follows && b.Language == manual.Comment {
+				r.onTerminal = name == "docs/tutorial.md" || argument == terminal
 				r.followBlock(page.Blocks[i+1], argument)
 				followed = true
 			}
@@ -119,7 +123,7 @@ func (r *reader) followBlock(b *manual.Block, argument string) {
 		r.editInventory(cmp.Or(argument, "muster.yaml"), b.Text)
 		return
 	}
-	if argument != "" {
+	if argument != "" && argument != terminal {
 		r.cause(argument)
 	}
 	ran := ""

@@ -12,7 +12,7 @@ import (
 const (
 	canWrite, mayFail = "Clients can write", "Members that may fail"
 	backupAge         = "Age of the backup"
-	certificateLeft   = "Next certificate ends in"
+	certificateLeft   = "Next certificate expires in"
 	quotaUsed         = "Quota in use"
 )
 
