@@ -19,7 +19,7 @@ func newInitCommand(a *app) *cobra.Command {
 		Long: `init writes an inventory of the given hosts to the file given with --file, or to
 standard output with "--file -". It never overwrites a file and contacts no host.
 Put an IPv6 address in brackets if a port follows. The inventory sets a quota of
-8 GiB for the data, and a daily snapshot on every host.
+8 GiB for the data. By default, every host saves a daily snapshot.
 
 With --server-binary the hosts run that etcd. It writes no continuous backup, so with
 --backup-to the hosts save a snapshot every hour, and send it there.`,

@@ -64,7 +64,11 @@ func (p Plane) DropCaches(ctx context.Context) (o Outcome) {
 		}
 		managed = managed || c.Name == collector.ControllerManager
 	}
-	if !managed {
+	switch {
+	case managed:
+	case p.Owner.IsCopy: // it has the name of its original, whose Kubernetes needs nothing
+		o.Left = append(o.Left, "if a Kubernetes uses this copy, restart its kube-controller-managers; the original needs no step")
+	default:
 		o.Left = append(o.Left, restartControllers)
 	}
 	return o
