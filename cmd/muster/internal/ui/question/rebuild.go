@@ -50,7 +50,7 @@ func Restore(c *inventory.Cluster, l provision.Loss, age string, margin int64) F
 		}
 	}
 	for _, at := range l.Aside {
-		f.Details += fmt.Sprintf("%s: %s is moved aside\n", at.Host, at.Dir)
+		f.Details += fmt.Sprintf("%s: %s will be moved aside\n", at.Host, at.Dir)
 	}
 	return f
 }
