@@ -58,6 +58,7 @@ func (l *life) clientAddress(m *realhost.Host) string {
 func (l *life) installForClients() {
 	l.plane.start(l.installMembers()...)
 	l.startWriter(writer.ConfigMaps)
+	l.saveKubernetesKeys()
 	l.checkClients()
 }
 

@@ -85,10 +85,16 @@ func (l *life) install() {
 	if l.events {
 		l.startWriter(writer.Events)
 	}
-	l.kubernetesWorks()
+	l.saveKubernetesKeys()
 	if !l.released {
 		l.clusterIsWell()
 	}
+}
+
+// saveKubernetesKeys takes the step that the manual asks for once Kubernetes runs. status warns until then.
+func (l *life) saveKubernetesKeys() {
+	l.kubernetesWorks()
+	l.muster("apply --yes")
 }
 
 // newControllers boots machines. Only the first ones of an external cluster can get a kube-apiserver.
