@@ -49,6 +49,7 @@ func TestBlindChanges(t *testing.T) {
 			}
 			l.plane.manager = m // so that no controller manager is started
 			l.plane.start(m)
+			l.muster("apply --yes") // saves the keys of Kubernetes
 			l.clusterIsWell()
 			for i := *blindFrom; i < *blindFrom+*blindChanges; i++ {
 				l.random = rand.New(rand.NewPCG(seed, uint64(i)))
