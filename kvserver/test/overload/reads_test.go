@@ -168,13 +168,18 @@ func TestLargeReadsTakeTurns(t *testing.T) {
 func TestStalledClientLosesItsResponse(t *testing.T) {
 	t.Parallel()
 	url, conn := smallBudget(t, "own")
-	stalled := unread(t.Context(), t, conn, list())
-	must(t, errorOf(stalled.Header()))
-	response, err := pb.NewKVClient(dial(t, url)).Range(t.Context(), list())
-	must(t, complete(response, err, keys*valueSize))
-	if err := stalled.RecvMsg(response); status.Code(err) != codes.ResourceExhausted {
-		t.Errorf("the stalled request ends with %v", err)
+	// The member resets the stream in a goroutine of its own. A client that reads before that runs gets its whole response.
+	for range 3 {
+		stalled := unread(t.Context(), t, conn, list())
+		must(t, errorOf(stalled.Header()))
+		response, err := pb.NewKVClient(dial(t, url)).Range(t.Context(), list())
+		must(t, complete(response, err, keys*valueSize))
+		if err = stalled.RecvMsg(response); status.Code(err) == codes.ResourceExhausted {
+			return
+		}
+		must(t, complete(response, err, keys*valueSize))
 	}
+	t.Error("the stalled client has kept its response three times")
 }
 
 // Each kind of read would hold 40 times its size if it were outside the budget.
