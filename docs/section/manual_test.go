@@ -38,9 +38,13 @@ func TestTaskPagesAreShort(t *testing.T) {
 }
 
 func TestInstalledManual(t *testing.T) {
-	dir := t.TempDir()
-	if output, err := exec.Command(filepath.Join(checkout, ".ci/manual"), dir).CombinedOutput(); err != nil {
+	dir := filepath.Join(t.TempDir(), "muster")
+	install := exec.Command("sh", "-c", `umask 077; "$0" "$1"`, filepath.Join(checkout, ".ci/manual"), dir)
+	if output, err := install.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, output)
+	}
+	if info, err := os.Stat(dir); err != nil || info.Mode().Perm() != 0o755 {
+		t.Errorf("other users cannot read the manual: %v, %v", info, err)
 	}
 	checkLinks(t, dir)
 	forDevelopers := regexp.MustCompile(`DESIGN|development/|lab/`)
