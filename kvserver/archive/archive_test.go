@@ -21,7 +21,6 @@ import (
 
 	"muster/kvserver"
 	"muster/kvserver/archive"
-	"muster/kvserver/internal/store/machine"
 	"muster/kvserver/test/support/inprocess"
 	"muster/kvserver/test/support/wait"
 )
@@ -162,11 +161,11 @@ func TestEveryTimeCanBeRestored(t *testing.T) {
 	if got := contents(t, client); got != moments[3].want {
 		t.Errorf("the newest state:\n%s\nwant\n%s", got, moments[3].want)
 	}
-	use := func(*machine.Machine) error { t.Error("used"); return nil }
-	if _, err := archive.Restore(ctx, store, time.Time{}, filepath.Join(t.TempDir(), "work"), nil, use); err == nil || !strings.Contains(err.Error(), "is encrypted") {
+	file := filepath.Join(t.TempDir(), "refused.db")
+	if _, err := (archive.Point{}).Save(ctx, store, file, nil); err == nil || !strings.Contains(err.Error(), "is encrypted") {
 		t.Errorf("without the key: %v", err)
 	}
-	if _, err := archive.Restore(ctx, store, time.Now().Add(-time.Hour), filepath.Join(t.TempDir(), "work"), nil, use); err == nil ||
+	if _, err := (archive.Point{At: time.Now().Add(-time.Hour)}).Save(ctx, store, file, nil); err == nil ||
 		!strings.Contains(err.Error(), "does not go back") {
 		t.Errorf("an hour ago: %v", err)
 	}

@@ -28,7 +28,7 @@ import (
 	"muster/kvserver/archive"
 	"muster/kvserver/internal/backup/etcdsnap"
 	"muster/kvserver/internal/backup/objectstore"
-	"muster/kvserver/internal/store/machine"
+	"muster/kvserver/test/support/inprocess"
 )
 
 var seeds = flag.Uint64("archive.seeds", 3, "number of seeds for TestCompleteMeansRestorable")
@@ -173,14 +173,15 @@ func (s *simulation) restore(at time.Time) (map[string]string, error) {
 	if s.key != nil {
 		identities = append(identities, s.key)
 	}
+	file := filepath.Join(s.TempDir(), "state.db")
+	if _, err := (archive.Point{At: at}).Save(s.Context(), store, file, identities); err != nil {
+		return nil, err
+	}
+	all, err := inprocess.ReadSnapshot(s.Context(), file, &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}})
 	got := map[string]string{}
-	_, err = archive.Restore(s.Context(), store, at, filepath.Join(s.TempDir(), "work"), identities, func(m *machine.Machine) error {
-		all, err := m.Range(s.Context(), &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}})
-		for _, kv := range all.GetKvs() {
-			got[string(kv.Key)] = string(kv.Value)
-		}
-		return err
-	})
+	for _, kv := range all.GetKvs() {
+		got[string(kv.Key)] = string(kv.Value)
+	}
 	return got, err
 }
 

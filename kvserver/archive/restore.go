@@ -45,20 +45,6 @@ type Moment struct {
 
 const earlierBy = time.Minute
 
-// Restore calls use with a state machine that has the state at a time. It needs a directory
-// for its files, which it creates and deletes. A zero time is the newest state.
-func Restore(ctx context.Context, store Store, at time.Time, dir string, identities []age.Identity, use func(*machine.Machine) error) (*State, error) {
-	return Point{At: at}.restore(ctx, store, dir, identities, use)
-}
-
-func (p Point) restore(ctx context.Context, store Store, dir string, identities []age.Identity, use func(*machine.Machine) error) (*State, error) {
-	all, err := allSeries(ctx, store)
-	if err != nil {
-		return nil, err
-	}
-	return newReading(store, withoutPeriodic(all), p, identities).restore(ctx, dir, use)
-}
-
 // errOtherObjects is returned when the work must begin again without an unreadable object.
 var errOtherObjects = errors.New("the state needs other objects")
 

@@ -18,7 +18,7 @@ import (
 
 	"muster/kvserver/archive"
 	"muster/kvserver/internal/backup/objectstore"
-	"muster/kvserver/internal/store/machine"
+	"muster/kvserver/test/support/inprocess"
 )
 
 const (
@@ -109,10 +109,10 @@ func (b *Bucket) Break(choice uint64) (what string, repair func()) {
 }
 
 // Restore answers a request from the state at a time, or from the newest one if that is zero.
-func (b *Bucket) Restore(ctx context.Context, at time.Time, request *pb.RangeRequest) (response *pb.RangeResponse, err error) {
-	_, err = archive.Restore(ctx, b.Store, at, filepath.Join(b.dir, "restored"), nil, func(m *machine.Machine) (err error) {
-		response, err = m.Range(ctx, request)
-		return err
-	})
-	return response, err
+func (b *Bucket) Restore(ctx context.Context, at time.Time, request *pb.RangeRequest) (*pb.RangeResponse, error) {
+	file := filepath.Join(b.dir, "restored.db")
+	if _, err := (archive.Point{At: at}).Save(ctx, b.Store, file, nil); err != nil {
+		return nil, err
+	}
+	return inprocess.ReadSnapshot(ctx, file, request)
 }
