@@ -8,7 +8,11 @@ try_start() (
 	set -- sh -c 'while read -r variable; do case $variable in [A-Za-z_]*=*) export "$variable" ;; esac; done; exec "$@" </dev/null' sh "$@"
 	if [ -n "$unit" ]; then
 		command -v setpriv >/dev/null || exit 0
-		user=$(systemctl show -p User --value "$unit") && group=$(systemctl show -p Group --value "$unit") || exit 0
+		account=$(systemctl show -p User -p Group "$unit") || exit 0
+		user='' group=''
+		for line in $account; do
+			case $line in User=*) user=${line#*=} ;; Group=*) group=${line#*=} ;; esac
+		done
 		setpriv --reuid=0 true 2>/dev/null || exit 0 # that of busybox lacks the option
 		set -- setpriv --reuid="${user:-0}" --regid="${group:-0}" --init-groups "$@"
 	fi

@@ -1,6 +1,6 @@
 image_flags() {
-	# shellcheck disable=SC2009 # it selects by ID
-	ps -C kubelet -o pid=,args= 2>/dev/null | grep "^ *$(systemctl show -p MainPID --value kubelet 2>/dev/null) " ||
+	kubelets=$(ps -C kubelet -o pid=,args= 2>/dev/null) || kubelets=
+	{ [ -n "$kubelets" ] && printf '%s\n' "$kubelets" | grep "^ *$(systemctl show -p MainPID --value kubelet 2>/dev/null) "; } ||
 		cat /var/lib/kubelet/kubeadm-flags.env 2>/dev/null
 }
 image_settings() (
