@@ -81,7 +81,7 @@ PLATFORMS ?=
 dist: $(NFPM) $(SBOM) ## create archives, packages and the image in dist/
 	HOST_ARCHS='$(HOST_ARCHS)' NFPM=$(abspath $(NFPM)) SBOM=$(abspath $(SBOM)) .ci/dist $(VERSION) $(PLATFORMS)
 
-VULN_VERSION := v1.10.0
+VULN_VERSION := v1.11.0
 # It needs vuln.go.dev. The workflows run it.
 vulnerabilities:
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@$(VULN_VERSION) -tags grpcnotrace $(PROGRAMS:%=./cmd/%)

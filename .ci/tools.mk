@@ -50,12 +50,12 @@ APIDIFF := .cache/apidiff-$(APIDIFF_VERSION)/apidiff
 $(APIDIFF):
 	GOBIN=$(abspath $(@D)) $(GO) install golang.org/x/exp/cmd/apidiff@$(APIDIFF_VERSION)
 
-LINT_VERSION := v2.15.0
+LINT_VERSION := v2.16.0
 LINT := .cache/golangci-lint-$(LINT_VERSION)/golangci-lint
 $(LINT):
 	GOBIN=$(abspath $(@D)) $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINT_VERSION)
 
-NFPM_VERSION := v2.45.2
+NFPM_VERSION := v2.49.1
 NFPM := .cache/nfpm-$(NFPM_VERSION)/nfpm
 $(NFPM):
 	GOBIN=$(abspath $(@D)) $(GO) install github.com/goreleaser/nfpm/v2/cmd/nfpm@$(NFPM_VERSION)

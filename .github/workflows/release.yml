@@ -21,7 +21,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v7
         with:
-          go-version: 1.26.x # go.mod names the oldest release that compiles, which lacks security fixes
+          go-version: 1.27.x # go.mod names the oldest release that compiles, which lacks security fixes
           check-latest: true
           cache: false
       - name: Compare the tag with the version in the source

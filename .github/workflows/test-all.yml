@@ -32,10 +32,14 @@ jobs:
           fetch-depth: 0 # test-upgrade builds the last release
       - uses: actions/setup-go@v7
         with:
-          go-version: 1.26.x # go.mod names 1.26.0, which cannot build containerd
+          go-version: 1.27.x # as for a release
           check-latest: true
       - if: matrix.target == 'test-clients' || matrix.target == 'test-findings' || matrix.target == 'test-year' || matrix.target == 'test-backup' || matrix.target == 'test-runaway' || matrix.target == 'test-slow-member' || matrix.target == 'test-partial-restore' || matrix.target == 'test-kubeadm' || matrix.target == 'test-life' || matrix.target == 'test-blind' || matrix.target == 'test-client-network' || matrix.target == 'test-networks' || matrix.target == 'test-adoption'
         uses: mamba-org/setup-micromamba@v3
+      - if: matrix.target == 'test-clients'
+        uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - run: sudo apt-get install -y debian-archive-keyring
       - name: Allow the user namespace in which the drill mounts disks
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0

@@ -15,6 +15,6 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v7
         with:
-          go-version: 1.26.x # as for a release
+          go-version: 1.27.x # as for a release
           check-latest: true
       - run: make vulnerabilities

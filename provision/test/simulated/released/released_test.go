@@ -27,7 +27,7 @@ func ownModule(t *testing.T, commit string) string {
 	page, err2 := os.ReadFile(filepath.Join(checkout, "docs/development/formats.md"))
 	sums, err3 := os.ReadFile(filepath.Join(checkout, "go.sum"))
 	directives := strings.Join(regexp.MustCompile(`(?m)^ +replace .*=>.*\n`).FindAllString(string(page), -1), "")
-	module := "module example\ngo 1.26.0\nrequire muster v0.0.0\n" + strings.Replace(directives, "PATH-OF-A-CLONE", strconv.Quote(checkout), 1)
+	module := "module example\ngo 1.27.0\nrequire muster v0.0.0\n" + strings.Replace(directives, "PATH-OF-A-CLONE", strconv.Quote(checkout), 1)
 	err := errors.Join(err1, err2, err3,
 		os.CopyFS(dir, os.DirFS(filepath.Join("testdata", commit))),
 		os.WriteFile(filepath.Join(dir, "server.go"), []byte("package main\n\nimport _ \"muster/kvserver\"\n"), 0o600),

@@ -2,7 +2,7 @@
 // Its requirements differ from those of Kubernetes.
 module muster/provision/test/controlplane/kubernetes/containerd
 
-go 1.26.8
+go 1.27.0
 
 tool (
 	github.com/containerd/containerd/v2/cmd/containerd

@@ -1,7 +1,7 @@
 // What is here builds CRI-O for a test: its requirements are not Kubernetes' own.
 module muster/provision/test/controlplane/kubernetes/crio
 
-go 1.26
+go 1.27.0
 
 tool github.com/cri-o/cri-o/cmd/crio
 
