@@ -266,16 +266,14 @@ func (s *Server) admission() httpapi.Admission {
 }
 
 func (s *Server) serve(what string, run func() error) {
-	s.serving.Add(1)
-	go func() {
-		defer s.serving.Done()
+	s.serving.Go(func() {
 		if err := run(); err != nil && !errors.Is(err, http.ErrServerClosed) {
 			select {
 			case s.failed <- fmt.Errorf("%s failed: %w", what, err):
 			default:
 			}
 		}
-	}()
+	})
 }
 
 func (s *Server) learner() bool {

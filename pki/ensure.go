@@ -132,8 +132,7 @@ func (r *issuing) leaves(ctx context.Context) (Bundle, error) {
 			return Bundle{}, fmt.Errorf("create the certificate %s: %w", want.path, err)
 		}
 		pair, err := r.leaf(want)
-		var misfit *unfitError
-		if errors.As(err, &misfit) {
+		if misfit, ok := errors.AsType[*unfitError](err); ok {
 			unfit = append(unfit, misfit.Error())
 			continue
 		}

@@ -282,8 +282,7 @@ func (s *Store) ensureClient(ctx context.Context, spec Spec, want leaf) (Pair, [
 		if err == nil {
 			pair, err = run.leaf(want)
 		}
-		var unfit *unfitError
-		if errors.As(err, &unfit) {
+		if unfit, ok := errors.AsType[*unfitError](err); ok {
 			if err = run.request(want); err == nil {
 				err = &Error{unfit, fmt.Sprintf("have %s signed and put the certificate next to it as %s", d.path(want.requestPath()), filepath.Base(want.certPath()))}
 			}

@@ -67,8 +67,7 @@ func (v *vault) open(name string, sealed []byte) ([]byte, error) {
 		return key, nil
 	}
 	v.passphrase = ""
-	var wrong *age.NoIdentityMatchError
-	if errors.As(err, &wrong) {
+	if _, ok := errors.AsType[*age.NoIdentityMatchError](err); ok {
 		if byPassphrase(sealed) {
 			return nil, &Error{fmt.Errorf("decrypt %s: the passphrase is wrong", name), "run the command again with the right passphrase"}
 		}

@@ -270,8 +270,7 @@ func inspectOld(ctx context.Context, cluster *inventory.Cluster, o Options, a *a
 		engine.EachHost("look", a.Look),
 		engine.Once("survey", a.Survey),
 	}, steps...)...)
-	var wrong *preflight.Error
-	if errors.As(err, &wrong) {
+	if wrong, ok := errors.AsType[*preflight.Error](err); ok {
 		return wrong
 	}
 	if err != nil {

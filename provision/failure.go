@@ -36,8 +36,7 @@ type Diagnosis struct {
 }
 
 func (f *Failure) Error() string {
-	var partial *converge.IncompleteError
-	if errors.As(f.Errors, &partial) {
+	if partial, ok := errors.AsType[*converge.IncompleteError](f.Errors); ok {
 		return f.Operation + " is incomplete: " + partial.Error()
 	}
 	return f.Operation + " failed: " + f.Errors.Error()
@@ -114,13 +113,11 @@ func (f *Failure) evidence(e *engine.Error) string {
 		return "" // what was cut off is no clue, and a lost host cannot be asked
 	}
 	var b strings.Builder
-	var failed *remote.CommandError
-	if errors.As(e, &failed) {
+	if failed, ok := errors.AsType[*remote.CommandError](e); ok {
 		block(&b, "command", failed.Command.Label+"\n"+failed.Command.Text())
 		block(&b, "output", failed.Output())
 	}
-	var back *converge.RolledBackError
-	if errors.As(e, &back) { // what it says now is that it runs again
+	if back, ok := errors.AsType[*converge.RolledBackError](e); ok { // what it says now is that it runs again
 		block(&b, "journal", strings.Join(back.Journal, "\n"))
 		return b.String()
 	}

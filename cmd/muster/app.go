@@ -220,13 +220,11 @@ func (a *app) report(err error) int {
 	if a.started && !answered(err) {
 		_ = a.print.Notice(newErrorLine(a.advice, "", err), nil)
 	}
-	var problems inventory.Problems
-	if errors.As(err, &problems) {
+	if problems, ok := errors.AsType[inventory.Problems](err); ok {
 		reportProblems(a.err, problems)
 		return exitUsage
 	}
-	var client *clientError
-	if errors.As(err, &client) {
+	if client, ok := errors.AsType[*clientError](err); ok {
 		return client.status
 	}
 	if errors.Is(err, errUnhealthy) && a.brief(a.out) && isTerminal(a.err) { // the next command stays the last line

@@ -27,7 +27,7 @@ func TestReport(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var out collected
-			a := &app{streams: streams{err: &out}, started: c.started}
+			a := &app{err: &out, started: c.started}
 			if code := a.report(c.err); code != c.code || string(out) != c.text {
 				t.Errorf("code %d, want %d; printed\n%swant\n%s", code, c.code, out, c.text)
 			}

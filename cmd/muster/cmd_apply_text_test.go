@@ -23,7 +23,7 @@ func TestApplyBeginsWithItsProblems(t *testing.T) {
 		"UNKNOWN whether Kubernetes works": {KubernetesUnknown: true},
 		"muster status -f other.yaml":      {KubernetesUnknown: true},
 	} {
-		a := &app{streams: streams{out: io.Discard, err: io.Discard}}
+		a := &app{out: io.Discard, err: io.Discard}
 		a.advice = paste.Completer{Root: newRootCommand(a), Flags: []paste.Flag{{Long: "--file", Short: "-f", Values: []string{"other.yaml"}}}}
 		var out strings.Builder
 		a.printApplied(&out, cluster, report, false)
@@ -34,7 +34,7 @@ func TestApplyBeginsWithItsProblems(t *testing.T) {
 }
 
 func TestFleetDoesNotEndWithVerifiedAlone(t *testing.T) {
-	a := &app{streams: streams{out: io.Discard, err: io.Discard}}
+	a := &app{out: io.Discard, err: io.Discard}
 	a.print.Out, a.root = io.Discard, newRootCommand(a)
 	f := &fleet{app: a}
 	for name, report := range map[string]*provision.Report{

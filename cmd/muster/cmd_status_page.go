@@ -99,7 +99,7 @@ const (
 func (a *app) pageUsage(ctx context.Context, cluster *inventory.Cluster) (section templates.PageUsage) {
 	ctx, cancel := context.WithTimeoutCause(ctx, pageUsageTimeout, fmt.Errorf("it takes more than %v; run muster top", pageUsageTimeout))
 	defer cancel()
-	how := provision.TopOptions{UsageOptions: provision.UsageOptions{Keys: topRows}, Window: pageWindow, Emit: func(u *provision.Usage) error {
+	how := provision.TopOptions{Keys: topRows, Window: pageWindow, Emit: func(u *provision.Usage) error {
 		section = top.View(u, topRows)
 		return nil
 	}}

@@ -112,7 +112,7 @@ func (a *app) top(ctx context.Context, flags topFlags) error {
 	if err := flags.check(); err != nil {
 		return err
 	}
-	how := provision.TopOptions{UsageOptions: provision.UsageOptions{Prefix: flags.prefix, EtcdPrefix: flags.etcdPrefix, Keys: flags.limit}, Window: flags.interval}
+	how := provision.TopOptions{Prefix: flags.prefix, EtcdPrefix: flags.etcdPrefix, Keys: flags.limit, Window: flags.interval}
 	bar := &top.ProgressBar{Out: io.Discard}
 	if isTerminal(a.err) {
 		bar.Out, how.Progress = &quietWriter{mu: &a.screen, out: raw(a.err), wait: a.wait}, bar.Show

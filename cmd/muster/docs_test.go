@@ -20,7 +20,7 @@ var update = flag.Bool("update", false, "rewrite the generated pages")
 
 // TestCommandsPage compares docs/commands.md with the help of the program.
 func TestCommandsPage(t *testing.T) {
-	root := newRootCommand(&app{streams: streams{out: io.Discard, err: io.Discard}})
+	root := newRootCommand(&app{out: io.Discard, err: io.Discard})
 	var page strings.Builder
 	fmt.Fprintf(&page, "## Flags of every command\n\n%s", flagBlock(root.PersistentFlags().FlagUsages()))
 	shared := sharedFlags(root)

@@ -59,7 +59,7 @@ func (a *app) openEvents(command string) error {
 		out, a.events.closer = f, f
 	}
 	a.events.enc = json.NewEncoder(out)
-	a.events.write(eventLine{jsonEvent: jsonEvent{Kind: eventBegin}})
+	a.events.write(eventLine{Kind: eventBegin})
 	return nil
 }
 
@@ -81,7 +81,7 @@ func (e *events) end(err error) {
 	if e == nil || e.enc == nil {
 		return
 	}
-	line := eventLine{jsonEvent: jsonEvent{Kind: eventEnd}}
+	line := eventLine{Kind: eventEnd}
 	if err != nil {
 		line.Failed, line.Error = true, err.Error()
 	}

@@ -343,8 +343,7 @@ func (f *fleet) printFailure(c *inventory.Cluster, err error) {
 func (f *fleet) failureText(c *inventory.Cluster, err error) output.Text {
 	return func(w io.Writer) {
 		fmt.Fprintf(w, "cluster %s: %s\n", c.Name, hintsIn(f.completer(true, c), errorText(err, f.brief(f.err))))
-		var failure *provision.Failure
-		if errors.As(err, &failure) {
+		if failure, ok := errors.AsType[*provision.Failure](err); ok {
 			fmt.Fprint(w, detailsText(failure))
 		}
 		if hint := f.completer(true, c).Complete(finalHint(err)); hint != "" {

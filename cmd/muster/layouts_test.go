@@ -105,7 +105,7 @@ var layoutRows = []layoutRow{
 var withoutLayout = []string{"init", "demo", "practice", "man", "version"}
 
 func TestEveryCommandHasALayoutRow(t *testing.T) {
-	root := newRootCommand(&app{streams: streams{out: io.Discard, err: io.Discard}})
+	root := newRootCommand(&app{out: io.Discard, err: io.Discard})
 	covered := map[*cobra.Command]bool{}
 	for _, row := range layoutRows {
 		c, _, _ := root.Find(strings.Fields(row.line))

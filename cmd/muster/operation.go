@@ -233,8 +233,7 @@ func hostNames(cluster *inventory.Cluster) []string {
 // explain prints the details of a failure as text, and returns the error, which is printed after
 // them. In JSON the details are a part of the error.
 func (a *app) explain(err error) error {
-	var f *provision.Failure
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*provision.Failure](err); ok {
 		_ = a.print.Notice(nil, func(w io.Writer) { fmt.Fprint(w, detailsText(f)) })
 	}
 	return err
@@ -285,8 +284,7 @@ type errorLine struct {
 func newErrorLine(advice paste.Completer, cluster string, err error) errorLine {
 	line := errorLine{Time: time.Now(), Kind: "error", Cluster: cluster}
 	line.Error, line.Hint = hintsIn(advice, err.Error()), advice.Complete(hint.Of(err))
-	var f *provision.Failure
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*provision.Failure](err); ok {
 		line.Details = f.Details()
 	}
 	var refusal interface{ RefusalCode() string }

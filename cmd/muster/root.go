@@ -21,7 +21,7 @@ type streams struct {
 
 // run executes one command line, prints its errors and returns its exit code.
 func run(ctx context.Context, args []string, std streams) int {
-	a := &app{streams: streams{in: std.in, out: textWriter{out: std.out}}}
+	a := &app{in: std.in, out: textWriter{out: std.out}}
 	a.err = a.fit(std.err)
 	defer a.close()
 	root := newRootCommand(a)

@@ -141,8 +141,7 @@ func exitCode(err error, errs io.Writer) int {
 	if fix := hint.Of(err); fix != "" {
 		fmt.Fprintln(errs, "hint:", fix)
 	}
-	var failure *ctlv2.Failure
-	if errors.As(err, &failure) {
+	if failure, ok := errors.AsType[*ctlv2.Failure](err); ok {
 		return failure.Code
 	}
 	return cobrautl.ExitError

@@ -249,8 +249,8 @@ func addressFault(s string) *addressProblem {
 // withoutUser returns an address fit for a message: what stands before an @
 // may be a password.
 func withoutUser(address string) string {
-	if at := strings.LastIndexByte(address, '@'); at >= 0 {
-		address = "..." + address[at:]
+	if _, host, ok := strings.CutLast(address, "@"); ok {
+		address = "...@" + host
 	}
 	return printable(address)
 }

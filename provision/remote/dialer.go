@@ -333,8 +333,7 @@ func (d *Dialer) connect(ctx context.Context, via *ssh.Client, h hop, check *hos
 // worthRetry is true for the answers of a host whose sshd does not listen yet. A connection that sshd has
 // dropped is not repeated: OpenSSH 9.8 and later penalize the source for connections without a login.
 func worthRetry(err error) bool {
-	var channel *ssh.OpenChannelError
-	if errors.As(err, &channel) { // the bastion's view of the host
+	if channel, ok := errors.AsType[*ssh.OpenChannelError](err); ok { // the bastion's view of the host
 		return channel.Reason == ssh.ConnectionFailed
 	}
 	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, openssh.ErrNotForwarded)

@@ -23,8 +23,7 @@ func (h *Host) RunAll(ctx context.Context, commands []Command) (done int, err er
 	if _, err = h.Run(ctx, Command{Label: strings.Join(labels, ", "), Script: script.String()}); err == nil {
 		return len(commands), nil
 	}
-	var failed *CommandError
-	if errors.As(err, &failed) {
+	if failed, ok := errors.AsType[*CommandError](err); ok {
 		outputs := strings.Split(failed.Stdout, succeeded+"\n")
 		done = min(len(outputs)-1, len(commands))
 		failed.Command, failed.Stdout = commands[min(done, len(commands)-1)], outputs[done]

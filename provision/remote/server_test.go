@@ -110,11 +110,9 @@ func (s *server) serve(listener net.Listener) {
 		if limit := s.cutAfter.Load(); limit > 0 {
 			conn = &cutConn{Conn: conn, left: limit}
 		}
-		s.conns.Add(1)
-		go func() {
-			defer s.conns.Done()
+		s.conns.Go(func() {
 			s.connection(conn)
-		}()
+		})
 	}
 }
 

@@ -106,8 +106,8 @@ func (d *Dialer) routeWithin(ctx context.Context, t Target, defaultUser string, 
 func parseJump(text string) (Target, error) {
 	text = strings.TrimPrefix(text, "ssh://")
 	var t Target
-	if i := strings.LastIndex(text, "@"); i >= 0 {
-		t.User, text = text[:i], text[i+1:]
+	if user, address, ok := strings.CutLast(text, "@"); ok {
+		t.User, text = user, address
 	}
 	t.Address = text
 	if host, port, err := net.SplitHostPort(text); err == nil {

@@ -94,8 +94,7 @@ func (h *Host) trySudo(ctx context.Context, password []byte) error {
 		Label: "try the password of sudo", Script: `sh -c 'echo $$ >&2; exec "$@"' muster "$@" true || exit 1`, Args: becomeWithPassword,
 		AsLogin: true, Stdin: io.MultiReader(dialog.answer(), kill), Stderr: dialog,
 	})
-	var refused *CommandError
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*CommandError](err); ok {
 		_, refused.Stderr, _ = strings.Cut(dialog.said(), "\n")
 	}
 	return err

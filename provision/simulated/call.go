@@ -62,8 +62,7 @@ func (c *call) finish(err error) error {
 	case errors.Is(err, pflag.ErrHelp):
 		return interp.ExitStatus(exitUsage)
 	}
-	var pathErr *fs.PathError
-	if errors.As(err, &pathErr) {
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
 		fmt.Fprintf(c.err, "%s: %s: %s\n", c.name, c.onHost(pathErr.Path), reason(pathErr.Err))
 	} else {
 		fmt.Fprintf(c.err, "%s: %v\n", c.name, err)
@@ -149,8 +148,7 @@ func (c *call) eachInput(names []string, f func(name string, r io.Reader) error)
 }
 
 func exitStatusOf(err error) error {
-	var status interp.ExitStatus
-	if errors.As(err, &status) {
+	if status, ok := errors.AsType[interp.ExitStatus](err); ok {
 		return exitStatus(int(status))
 	}
 	return err

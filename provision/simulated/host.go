@@ -16,6 +16,7 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"uuid"
 
 	"golang.org/x/crypto/ssh"
 )
@@ -154,7 +155,7 @@ func (h *Host) boot() error {
 		h.files.ownDirectory("/run/systemd/system", 0o755, owner{}),
 		h.files.put("/etc/hostname", h.name+"\n"),
 		h.files.put("/etc/os-release", "PRETTY_NAME=\"muster simulated host\"\nID=simulated\n"),
-		h.files.put("/proc/sys/kernel/random/boot_id", newUUID()+"\n"),
+		h.files.put("/proc/sys/kernel/random/boot_id", uuid.NewV4().String()+"\n"),
 	)
 	if err != nil {
 		return err
@@ -288,12 +289,4 @@ func newKey(save func([]byte) error) (ssh.Signer, error) {
 		}
 	}
 	return ssh.NewSignerFromKey(private)
-}
-
-// newUUID returns a random UUID of version 4.
-func newUUID() string {
-	var id [16]byte
-	_, _ = rand.Read(id[:]) // never fails
-	id[6], id[8] = id[6]&0x0f|0x40, id[8]&0x3f|0x80
-	return fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
 }

@@ -93,8 +93,7 @@ func sh(t *testing.T, c *ssh.Client, script string, stdin string) (output string
 	defer s.Close() //nolint:errcheck // closed by the other end
 	s.Stdin = strings.NewReader(stdin)
 	out, err := s.CombinedOutput(script)
-	var exit *ssh.ExitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*ssh.ExitError](err); ok {
 		return string(out), exit.ExitStatus()
 	}
 	if err != nil {

@@ -160,8 +160,7 @@ func (s *userShell) open(ctx context.Context, name string, flags int, mode fs.Fi
 
 // shellError returns an error that the interpreter prints. Others end the script.
 func shellError(err error, name string) error {
-	var pathErr *fs.PathError
-	if errors.As(err, &pathErr) {
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
 		return pathErr
 	}
 	return &fs.PathError{Op: "open", Path: name, Err: err}

@@ -56,12 +56,10 @@ func (v *view) check(op, realPath string, want fs.FileMode) error {
 
 // onHost replaces the path in an error by the path on the host.
 func (v *view) onHost(err error) error {
-	var pathErr *fs.PathError
-	if errors.As(err, &pathErr) {
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
 		return &fs.PathError{Op: pathErr.Op, Path: v.virtual(pathErr.Path), Err: pathErr.Err}
 	}
-	var linkErr *os.LinkError
-	if errors.As(err, &linkErr) {
+	if linkErr, ok := errors.AsType[*os.LinkError](err); ok {
 		return &fs.PathError{Op: linkErr.Op, Path: v.virtual(linkErr.New), Err: linkErr.Err}
 	}
 	return err

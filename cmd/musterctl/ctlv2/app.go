@@ -133,8 +133,7 @@ func (s *session) failed(c *cli.Context, code int, err error) error {
 		}
 		return &Failure{code, errors.New(string(text))}
 	}
-	var cluster *client.ClusterError
-	if errors.As(err, &cluster) {
+	if cluster, ok := errors.AsType[*client.ClusterError](err); ok {
 		return &Failure{code, fmt.Errorf("Error:  %w\n%s", err, cluster.Detail())} //nolint:staticcheck // etcdctl's words
 	}
 	return &Failure{code, fmt.Errorf("Error:  %w", err)} //nolint:staticcheck // etcdctl's words
@@ -142,8 +141,7 @@ func (s *session) failed(c *cli.Context, code int, err error) error {
 
 // asClientError tells whether it was the server that refused.
 func asClientError(err error, into *client.Error) bool {
-	var pointer *client.Error
-	if errors.As(err, &pointer) {
+	if pointer, ok := errors.AsType[*client.Error](err); ok {
 		*into = *pointer
 		return true
 	}

@@ -180,8 +180,7 @@ func (s *session) sync(c *cli.Context, connected client.Client) error {
 
 // unreachable tells whether nobody could be reached.
 func unreachable(err error) bool {
-	var cluster *client.ClusterError
-	if errors.As(err, &cluster) {
+	if cluster, ok := errors.AsType[*client.ClusterError](err); ok {
 		for _, each := range cluster.Errors {
 			if !unreachable(each) {
 				return false

@@ -48,11 +48,9 @@ func (n *commitNotifier) notify(follower, index uint64) {
 	if sending || n.ctx.Err() != nil {
 		return
 	}
-	n.running.Add(1)
-	go func() {
-		defer n.running.Done()
+	n.running.Go(func() {
 		n.send(follower)
-	}()
+	})
 }
 
 // markKnown records that a follower was told that index is committed.
@@ -141,15 +139,13 @@ func (n *commitNotifier) notifyRemoved(member uint64, at raftconfig.Address, ind
 	if n.ctx.Err() != nil {
 		return
 	}
-	n.running.Add(1)
-	go func() {
-		defer n.running.Done()
+	n.running.Go(func() {
 		for range removalTries {
 			if early := n.deliver(member, at, index); !early || !tick(n.ctx, removalInterval) {
 				return
 			}
 		}
-	}()
+	})
 }
 
 // deliver reports whether the follower does not have the entry yet.

@@ -135,11 +135,9 @@ func (e *engine) startRaft() error {
 		_, ok := o.Data.(raft.LeaderObservation)
 		return ok
 	}))
-	e.tasks.Add(1)
-	go func() {
-		defer e.tasks.Done()
+	e.tasks.Go(func() {
 		e.followLeadership(instance, observations)
-	}()
+	})
 	return nil
 }
 

@@ -96,11 +96,9 @@ func (l *local) diskFailed() bool {
 
 // do runs a task until it returns, which it has to when the member stops.
 func (l *local) do(task func(context.Context)) {
-	l.tasks.Add(1)
-	go func() {
-		defer l.tasks.Done()
+	l.tasks.Go(func() {
 		task(l.ctx)
-	}()
+	})
 }
 
 func (l *local) serve(server *grpc.Server, protocol peerport.Protocol) {

@@ -64,11 +64,9 @@ func (l *load) attach(m *member) {
 		kv := pb.NewKVClient(l.cluster.dial(m))
 		id := uint64(l.workers)
 		l.workers++
-		l.done.Add(1)
-		go func() {
-			defer l.done.Done()
+		l.done.Go(func() {
 			l.work(l.ctx, kv, id)
-		}()
+		})
 	}
 }
 

@@ -254,8 +254,7 @@ func decisions() []decision {
 }
 
 func reasonOf(op diagnosis.Operation, o diagnosis.Observation) diagnosis.Reason {
-	var refusal *diagnosis.Refusal
-	if errors.As(diagnosis.Allow(op, o), &refusal) {
+	if refusal, ok := errors.AsType[*diagnosis.Refusal](diagnosis.Allow(op, o)); ok {
 		return refusal.Reason
 	}
 	return ""

@@ -73,8 +73,7 @@ func OnHost(host string, err error) error { return &hostError{host, err} }
 
 // HostOf returns the host that OnHost has named; empty for none.
 func HostOf(err error) string {
-	var on *hostError
-	if errors.As(err, &on) {
+	if on, ok := errors.AsType[*hostError](err); ok {
 		return on.host
 	}
 	return ""

@@ -34,15 +34,14 @@ var unixTime = regexp.MustCompile(`^@[0-9]{1,15}$`)
 // withoutZone removes a time zone from the end. An abbreviation that is not the name of a
 // zone, such as CEST, is valid only on hosts in that zone, and stays.
 func withoutZone(event string) string {
-	at := strings.LastIndexByte(event, ' ')
-	if at < 0 {
+	rest, zone, ok := strings.CutLast(event, " ")
+	if !ok {
 		return event
 	}
-	zone := event[at+1:]
 	if _, err := time.LoadLocation(zone); err != nil && !strings.EqualFold(zone, "UTC") || zone == "" || zone == "Local" {
 		return event
 	}
-	return event[:at]
+	return rest
 }
 
 // cutWeekdays returns the first word if it starts with a letter, and what follows it.

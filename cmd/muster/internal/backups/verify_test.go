@@ -12,7 +12,7 @@ import (
 func TestGapFailsWithinTheReach(t *testing.T) {
 	day := func(n int) time.Time { return time.Date(2026, 1, n, 0, 0, 0, 0, time.UTC) }
 	for newest, want := range map[int]bool{4: true, 10: true, 11: false} {
-		state := &provision.ArchivedState{State: archive.State{Time: day(newest)}, Spans: []archive.Span{
+		state := &provision.ArchivedState{Time: day(newest), Spans: []archive.Span{
 			{From: day(1), To: day(2), Index: 5, Broken: true}, {From: day(3), To: day(newest), Index: 9},
 		}}
 		if err := (Opened{State: state}).gap(&inventory.Cluster{}); (err != nil) != want {

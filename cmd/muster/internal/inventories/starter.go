@@ -109,8 +109,8 @@ func checkStarter(text []byte) error {
 // parseMachine reads [user@]address[:port].
 func parseMachine(s string) (templates.Controller, error) {
 	var c templates.Controller
-	if at := strings.LastIndexByte(s, '@'); at >= 0 {
-		c.User, s = s[:at], s[at+1:]
+	if user, address, ok := strings.CutLast(s, "@"); ok {
+		c.User, s = user, address
 		if c.User == "" {
 			return c, errors.New("the user before @ is empty")
 		}

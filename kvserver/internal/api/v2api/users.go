@@ -28,8 +28,7 @@ func authError(status int, format string, args ...any) error {
 
 // codeOf returns the code of an error of the tree, or 0 for another error.
 func codeOf(err error) int {
-	var refused *v2error.Error
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*v2error.Error](err); ok {
 		return refused.ErrorCode
 	}
 	return 0

@@ -176,8 +176,7 @@ var errNoCredentials = refuse(http.StatusUnauthorized, "Insufficient credentials
 // writeError sends an error that is not about keys. An error without an equivalent in
 // etcd is only logged.
 func (c *core) writeError(w http.ResponseWriter, r *http.Request, err error) {
-	var refused *v2error.Error
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*v2error.Error](err); ok {
 		_ = refused.WriteTo(w)
 		return
 	}

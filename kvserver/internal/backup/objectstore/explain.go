@@ -21,8 +21,7 @@ func explain(err error) error {
 	if err == nil || hint.Of(err) != "" {
 		return err
 	}
-	var untrusted *tls.CertificateVerificationError
-	if errors.As(err, &untrusted) {
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return hint.Add(err, "check the endpoint; for a private CA, name its certificate in backup.ca (musterd: --backup-ca)")
 	}
 	answer := minio.ToErrorResponse(err)

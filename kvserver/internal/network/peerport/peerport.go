@@ -239,12 +239,10 @@ func (p *Port) serve(listener net.Listener) {
 		}
 		select {
 		case p.slots <- struct{}{}:
-			p.serving.Add(1)
-			go func() {
-				defer p.serving.Done()
+			p.serving.Go(func() {
 				defer func() { <-p.slots }()
 				p.admit(conn)
-			}()
+			})
 		default:
 			_ = conn.Close()
 		}

@@ -30,8 +30,7 @@ const (
 
 // count counts an operation, or its failure if err is not nil.
 func (w *Writer) count(operation Counter, err error) {
-	var refused *v2error.Error
-	if errors.As(err, &refused) {
+	if _, ok := errors.AsType[*v2error.Error](err); ok {
 		operation++
 	}
 	w.head.Counts[operation]++

@@ -94,8 +94,7 @@ func (w *Writer) Apply(r *v2pb.Request) (Result, error) {
 	default:
 		err = w.refuse(v2error.EcodeInvalidForm, "unknown method")
 	}
-	var refused *v2error.Error
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*v2error.Error](err); ok {
 		return Result{Err: refused}, nil
 	}
 	return Result{Event: event}, err

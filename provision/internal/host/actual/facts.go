@@ -357,8 +357,8 @@ func parseSocket(line string) (Socket, bool) {
 	}
 	local := strings.Replace(fields[3], "*:", "[::]:", 1)
 	if host, rest, ok := strings.Cut(local, "%"); ok { // 127.0.0.53%lo:53
-		if i := strings.LastIndex(rest, ":"); i >= 0 {
-			local = host + rest[i:]
+		if _, port, ok := strings.CutLast(rest, ":"); ok {
+			local = host + ":" + port
 		}
 	}
 	address, err := netip.ParseAddrPort(local)

@@ -106,12 +106,12 @@ func ParseOthers(output string) (own []Dir, unknown []string) {
 // MovedFrom returns the ID of the member in the name of replaced data, and the directories that the
 // data can have come from. The ID is empty for any other name.
 func MovedFrom(aside string) (member string, dirs []string) {
-	at := strings.LastIndex(aside, ReplacedMark)
-	if at < 0 {
+	dir, suffix, ok := strings.CutLast(aside, ReplacedMark)
+	if !ok {
 		return "", nil
 	}
-	member, _, _ = strings.Cut(aside[at+len(ReplacedMark):], "-")
-	if dirs = []string{aside[:at]}; path.Base(path.Dir(aside)) == path.Base(aside[:at]) {
+	member, _, _ = strings.Cut(suffix, "-")
+	if dirs = []string{dir}; path.Base(path.Dir(aside)) == path.Base(dir) {
 		dirs = append(dirs, path.Dir(aside))
 	}
 	return member, dirs

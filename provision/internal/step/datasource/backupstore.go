@@ -193,8 +193,7 @@ func (h host) Run(ctx context.Context, command []string, file string) (stdout, s
 
 func (h host) run(ctx context.Context, script string, args ...string) (stdout, stderr string, err error) {
 	result, err := runMetered(ctx, h.Host, remote.Command{Label: "read the continuous backup", Script: script, Args: args})
-	var failed *remote.CommandError
-	if errors.As(err, &failed) {
+	if failed, ok := errors.AsType[*remote.CommandError](err); ok {
 		stderr = failed.Stderr
 	}
 	return result.Stdout, stderr, err

@@ -80,8 +80,7 @@ func (r *Reader) StartBuild(ctx context.Context, s *Run, f Held, flags ...string
 }
 
 func prepared(result remote.Result, err error) (p report.Prepared, _ error) {
-	var failed *remote.CommandError
-	if errors.As(err, &failed) {
+	if failed, ok := errors.AsType[*remote.CommandError](err); ok {
 		if _, text, found := strings.Cut(failed.Stderr, "error: "); found {
 			cause, _, _ := strings.Cut(text, "\n")
 			return p, fmt.Errorf("%s: %s", failed.Host, cause)

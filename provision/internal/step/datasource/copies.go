@@ -130,8 +130,7 @@ func (r *Reader) salvage(ctx context.Context, h *engine.Host, args ...string) (*
 		Label: "read the data of the member", Script: `program=$1; shift; exec "$program" salvage "$@"`,
 		Args: append([]string{r.program(h)}, args...),
 	})
-	var failed *remote.CommandError
-	if errors.As(err, &failed) {
+	if failed, ok := errors.AsType[*remote.CommandError](err); ok {
 		if _, text, found := strings.Cut(failed.Stderr, "error: "); found {
 			cause, _, _ := strings.Cut(text, "\n")
 			return nil, fmt.Errorf("%w: %s: %s", ErrUnreadable, h.Name, cause)

@@ -165,8 +165,7 @@ func runMetered(ctx context.Context, h *engine.Host, c remote.Command) (remote.R
 	c.Functions += "export " + report.ProgressVariable + "=1\n"
 	c.Stderr = &meter.Log{Begin: h.Progress}
 	result, err := h.Remote.Run(ctx, c)
-	var failed *remote.CommandError
-	if errors.As(err, &failed) {
+	if failed, ok := errors.AsType[*remote.CommandError](err); ok {
 		failed.Stderr = meter.Without(failed.Stderr)
 	}
 	return result, err

@@ -122,8 +122,7 @@ func (p Plane) addHostKey(err error) {
 		return
 	}
 	for _, e := range p.LeftOut {
-		var key *remote.HostKeyError
-		if errors.As(e.Err, &key) {
+		if key, ok := errors.AsType[*remote.HostKeyError](e.Err); ok {
 			refusal.Err = key
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"reflect"
 	"strings"
 	"unicode/utf8"
@@ -87,9 +88,7 @@ func with(in any, path []any, text, short string) (any, bool) {
 		switch in := in.(type) {
 		case nil:
 		case map[string]any:
-			for k, v := range in {
-				mapping[k] = v
-			}
+			maps.Copy(mapping, in)
 		case []any:
 			return nil, false
 		default:

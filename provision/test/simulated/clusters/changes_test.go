@@ -203,8 +203,7 @@ func TestNobodyApprovesRemovalsUnseen(t *testing.T) {
 	l.console(l.hosts[0], "systemctl stop musterd")
 	l.loadHosts("", l.hosts[0])
 	_, err := l.apply()
-	var unplanned *converge.UnplannedError
-	if !errors.As(err, &unplanned) {
+	if _, ok := errors.AsType[*converge.UnplannedError](err); !ok {
 		t.Fatalf("apply returns %v", err)
 	}
 }

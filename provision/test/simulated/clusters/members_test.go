@@ -208,8 +208,7 @@ func TestOnlyPlannedMembersAreRemoved(t *testing.T) {
 	}
 	l.opts.Approved = planned.Fingerprint()
 	_, err = l.apply()
-	var unplanned *converge.UnplannedError
-	if !errors.As(err, &unplanned) {
+	if _, ok := errors.AsType[*converge.UnplannedError](err); !ok {
 		t.Fatalf("apply returns %v", err)
 	}
 	if removed := l.events.texts(engine.Changed); slices.ContainsFunc(removed, func(s string) bool { return strings.Contains(s, "removed the member") }) {
