@@ -135,6 +135,8 @@ func mask(body string, sort bool) string {
 	}
 	body = expiration.ReplaceAllString(body, `"expiration":"E"`)
 	body = late.ReplaceAllString(body, "")
+	// For a byte that is not UTF-8, the Go that built etcd 3.4 writes the same character as an escape.
+	body = strings.ReplaceAll(body, `\ufffd`, "\ufffd")
 	body = ttl.ReplaceAllString(body, `"ttl":T`)
 	return address.ReplaceAllString(identity.ReplaceAllString(body, "ID"), "ADDRESS")
 }

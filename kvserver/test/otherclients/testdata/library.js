@@ -5,7 +5,13 @@
 const fs = require('node:fs');
 const { once } = require('node:events');
 const readline = require('node:readline');
+const tls = require('node:tls');
 const { Etcd3, EtcdLockFailedError } = require('etcd3');
+
+// grpc-js sends an IP address as the server name, which Node.js refuses. Its option for
+// another name does not reach the connection on which etcd3 logs in.
+const connectTLS = tls.connect;
+tls.connect = ({ servername, ...options }, ...rest) => connectTLS({ ...options, host: servername }, ...rest);
 
 const [ca, ...endpoints] = process.argv.slice(2);
 const answers = readline.createInterface({ input: process.stdin })[Symbol.asyncIterator]();
