@@ -59,7 +59,12 @@ func (e *CommandError) Error() string {
 	} else {
 		fmt.Fprintf(&b, "exit status %d", e.ExitStatus)
 	}
-	if text := lastLines(e.Output(), 3); text != "" {
+	said := e.Output()
+	if e.ExitStatus < 0 {
+		// A command that was cut off has printed a part of its answer, which is no message and may be a key.
+		said = e.Stderr
+	}
+	if text := lastLines(said, 3); text != "" {
 		b.WriteString(": " + strings.ReplaceAll(text, "\n", "; "))
 	}
 	return b.String()

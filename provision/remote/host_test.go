@@ -110,6 +110,24 @@ func TestRunIsCancelled(t *testing.T) {
 	}
 }
 
+// cancelOnOutput ends a context when the command has printed something.
+type cancelOnOutput context.CancelFunc
+
+func (cancel cancelOnOutput) Write(p []byte) (int, error) {
+	cancel()
+	return len(p), nil
+}
+
+func TestInterruptedCommandIsNotQuoted(t *testing.T) {
+	h, _ := testHost(t)
+	ctx, cancel := context.WithCancel(testContext(t))
+	defer cancel()
+	_, err := h.Run(ctx, Command{Label: "read", Script: "echo PRIVATE KEY; exec sleep 5", Stdout: cancelOnOutput(cancel)})
+	if !errors.Is(err, context.Canceled) || strings.Contains(err.Error(), "PRIVATE KEY") {
+		t.Errorf("error %.200q, want the context's without the output", err)
+	}
+}
+
 func TestManySessions(t *testing.T) {
 	h, _ := testHost(t)
 	errs := make(chan error)
