@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/usage"
@@ -78,7 +79,8 @@ func (d *demo) run(ctx context.Context) (err error) {
 	}
 	defer func() { err = errors.Join(err, hosts.Close()) }()
 
-	d.say("%d simulated hosts are running: SSH servers in this process, each with its own files and units.\n", len(hosts.Hosts))
+	d.say("%s running: SSH servers in this process, each with its own files and units.\n",
+		english.Plural(len(hosts.Hosts), "simulated host is", "simulated hosts are"))
 	cluster, err := d.install(ctx, hosts)
 	if err != nil {
 		return err

@@ -235,7 +235,7 @@ func (c *hostCertificates) served(ctx context.Context, h *engine.Host, in *pki.I
 	}
 	for _, s := range rotation.LookAtServed(ctx, h, client) {
 		if s.Err != nil {
-			c.failed(h, diagnosis.NotRead, s.Err.Error())
+			c.failed(h, diagnosis.NotRead, s.Err.Error()+"; run muster status to see whether the member is running")
 			continue
 		}
 		one, _ := judgeCertificate(h, in, string(s.Role), s.PEM())

@@ -93,11 +93,13 @@ func (d *doctor) lostPackets() {
 
 // round leaves what can be told from noise.
 func round(d time.Duration) time.Duration {
+	unit := 10 * time.Microsecond
 	switch {
 	case d > 10*time.Millisecond:
-		return d.Round(time.Millisecond)
+		unit = time.Millisecond
 	case d > time.Millisecond:
-		return d.Round(100 * time.Microsecond)
+		unit = 100 * time.Microsecond
 	}
-	return d.Round(10 * time.Microsecond)
+	// Up, so that a time just above a limit does not read as "10ms, more than 10ms".
+	return (d + unit - 1).Truncate(unit)
 }

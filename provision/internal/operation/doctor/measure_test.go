@@ -33,6 +33,14 @@ func TestTimeoutsAreProposed(t *testing.T) {
 	}
 }
 
+func TestDiskJustAboveTheLimit(t *testing.T) {
+	d := &doctor{}
+	d.disk("a", "/data", probe.Sync{P99: 10320 * time.Microsecond})
+	if found := d.report.Findings; len(found) != 1 || !strings.Contains(found[0].What, "takes 11ms at the 99th percentile, more than 10ms") {
+		t.Errorf("found %+v", found)
+	}
+}
+
 // network returns a doctor that has measured the hosts a, b and c.
 func network(trip func(route string) probe.Trip, syncs ...int) *doctor {
 	d := &doctor{report: Report{Timeouts: Timeouts{Heartbeat: 100, Election: 1000}}}

@@ -65,6 +65,7 @@ func TestCheckCertificates(t *testing.T) {
 		"host controller-1 /etc/muster/pki/ca.crt: contains no certificate",
 		"served controller-1 hosts/controller-1/server.crt: it differs from the installed certificate",
 		"controller-2: TLS handshake with " + l.cluster.Hosts[2].PeerURL(),
+		"; run muster status to see whether the member is running",
 		"workstation  apiserver-etcd-client.crt: its key is missing",
 	} {
 		if !strings.Contains(found, want) {
