@@ -31,11 +31,13 @@ func TestLeaderWithADamagedEntrySendsASnapshot(t *testing.T) {
 			t.Parallel()
 			random := randomtest.New(t)
 			c := startCluster(t, 3, func(config *Config) { config.ElectionTimeout = 3 * time.Second })
-			leader, behind := c.leader(), c.follower()
+			first, behind := c.leader(), c.follower()
 			c.stop(behind)
 			for i := range 4 * recentEntries {
-				c.put(leader, "k", fmt.Sprintf("needle %02d", i))
+				c.put(first, "k", fmt.Sprintf("needle %02d", i))
 			}
+			// This leader repeats a message with entries that it has read before the damage. The next one has none.
+			leader := c.transfer()
 			files, _ := filepath.Glob(filepath.Join(c.members[leader].config.Dir, "log", "*.wal"))
 			content, unread := os.ReadFile(files[0])
 			file, err := os.OpenFile(files[0], os.O_WRONLY, 0)
