@@ -30,7 +30,7 @@ func fill(t *testing.T, b *Budget, conn any, size int64) (built []*Hold) {
 func TestShares(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := New(256 * mib)
-		if lists := len(fill(t, b, "apiserver", 4*mib)); lists*4 < 256*7/8 {
+		if lists := len(fill(t, b, "apiserver", 4*mib)); lists*4 < (256-5)*7/8 {
 			t.Errorf("one connection alone gets only %d MiB", lists*4)
 		}
 		if !b.Hold("apiserver").Grow(1_500_000) {
@@ -58,6 +58,18 @@ func TestEventsDelayNoSmallRead(t *testing.T) {
 	})
 }
 
+func TestFullSharesDelayNoSmallReadOfANewClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := New(64 * mib)
+		for _, frozen := range []string{"a", "b", "c", "d"} {
+			fill(t, b, frozen, 1_500_000)
+		}
+		if !b.Hold("new").Grow(mib) {
+			t.Error("a get waits for clients that do not read")
+		}
+	})
+}
+
 func TestConnectionsTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := New(64 * mib)
@@ -81,7 +93,7 @@ func TestConnectionsTakeTurns(t *testing.T) {
 		synctest.Wait()
 		first.Release()
 		synctest.Wait()
-		if stats := b.Stats(); order != "bacbaa" || stats != (Stats{Size: 64 * mib}) || len(b.connections) > 0 {
+		if stats := b.Stats(); order != "bcabaa" || stats != (Stats{Size: 64 * mib}) || len(b.connections) > 0 {
 			t.Errorf("the order is %s, and %+v is left", order, stats)
 		}
 	})

@@ -64,7 +64,16 @@ func (b *Budget) leave(c *connection) {
 }
 
 // unshared is the part of the budget that no share has. The small response that has the turn needs a part, too.
-func (b *Budget) unshared() int64 { return b.stats.Size - b.smallLimit - b.shared }
+func (b *Budget) unshared() int64 { return b.stats.Size - b.smallLimit - b.spare(small) - b.shared }
+
+// spare is room that only the response of the last turn may take. Without it, the small response of a slow client
+// would not fit into full shares, and the small reads of all others would wait until that client has it.
+func (b *Budget) spare(of class) int64 {
+	if of == small {
+		return 2 * b.smallLimit
+	}
+	return 0
+}
 
 // free is the room that decides the size of the shares of a class. Watchers that catch up can
 // exceed the budget for minutes, and small reads must not wait for that.

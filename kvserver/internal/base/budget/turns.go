@@ -47,7 +47,12 @@ func (h *Hold) waitsForMemory() bool { return h.budget.classes[h.class].building
 func (b *Budget) enqueue(h *Hold) {
 	share, turns := h.share(), &b.classes[h.class]
 	if share.queue = append(share.queue, h); len(share.queue) == 1 {
-		turns.waiting = append(turns.waiting, share)
+		// It passes the connection that had the last turn, or it would wait for two responses of that one.
+		at := len(turns.waiting)
+		if at > 0 && turns.excess != nil && turns.waiting[at-1] == turns.excess.share() {
+			at--
+		}
+		turns.waiting = slices.Insert(turns.waiting, at, share)
 	}
 	b.stats.Waiting++
 }
@@ -105,7 +110,7 @@ func (b *Budget) mayTakeTurn(h *Hold) bool {
 	// The bytes of the read would leave its share, and those of the last turn would enter theirs.
 	own, freed := h.share().bytes-h.bytes, h.bytes
 	if last := turns.excess; last != nil {
-		if freed -= last.bytes; !fits(last.bytes, b.unshared()+freed) {
+		if freed -= last.bytes; !fits(last.bytes, b.unshared()+b.spare(h.class)+freed) {
 			return false
 		}
 		if last.conn == h.conn {
