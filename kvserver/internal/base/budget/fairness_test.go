@@ -164,17 +164,19 @@ func anySize(random *rand.Rand, most int) int {
 	return int(Free * math.Pow(float64(most)/Free, random.Float64()))
 }
 
-// isInOvertime reports that the large response of the last turn is late only because it shares a connection
+// overtimeOfTick is linkTick if the large response of the last turn is late only because it shares a connection
 // that could carry it in time. It is not taken from such a client, so the other large reads wait longer.
-func isInOvertime(b *Budget) bool {
+func overtimeOfTick(b *Budget) time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	h := b.classes[large].excess
 	if h == nil || h.transfer.size == 0 || time.Since(h.transfer.began) < longestTransfer {
-		return false
+		return 0
 	}
-	l, _ := h.conn.key.(*link)
-	return h.transfer.size <= int64(l.speed)*int64(longestTransfer/time.Second)
+	if l, _ := h.conn.key.(*link); h.transfer.size > int64(l.speed)*int64(longestTransfer/time.Second) {
+		return 0
+	}
+	return linkTick
 }
 
 // The same limits hold whether the other connections ask for 5 responses each or for 300.
@@ -234,9 +236,7 @@ func simulate(t *testing.T, random *rand.Rand, requests int) {
 	}
 	for end := time.Now().Add(4 * time.Minute); time.Now().Before(end); pause(ctx, linkTick) {
 		synctest.Wait()
-		if isInOvertime(b) {
-			overtime.Add(int64(linkTick))
-		}
+		overtime.Add(int64(overtimeOfTick(b)))
 		memory := 0
 		for _, l := range links {
 			memory += l.memoryOfReads()
