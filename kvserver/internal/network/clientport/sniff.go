@@ -63,7 +63,8 @@ func isGRPC(w io.Writer, r io.Reader) bool {
 				continue
 			}
 			greeted = true
-			if framer.WriteSettings() != nil {
+			// Go's HTTP server announces this next, and curl ends a connection on which it changes.
+			if framer.WriteSettings(http2.Setting{ID: http2.SettingNoRFC7540Priorities, Val: 1}) != nil {
 				return false
 			}
 		case *http2.HeadersFrame:

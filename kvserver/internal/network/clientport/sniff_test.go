@@ -137,6 +137,27 @@ func TestPingBeforeTheFirstRequest(t *testing.T) {
 	})
 }
 
+// curl ends the connection if this setting differs from that of the first frame (RFC 9218, 2.1).
+func TestPrioritiesStayAsFirstAnnounced(t *testing.T) {
+	framer := framing(t, start(t, nil, 0))
+	const getRoot = "\x82\x86\x84" // GET, http and / in the static table of HPACK
+	request := http2.HeadersFrameParam{StreamID: 1, BlockFragment: []byte(getRoot), EndStream: true, EndHeaders: true}
+	if err := framer.WriteHeaders(request); err != nil {
+		t.Fatal(err)
+	}
+	var announced []uint32
+	awaitFrame(t, framer, func(frame http2.Frame) bool {
+		if settings, ok := frame.(*http2.SettingsFrame); ok && !settings.IsAck() {
+			value, _ := settings.Value(http2.SettingNoRFC7540Priorities)
+			announced = append(announced, value)
+		}
+		return frame.Header().Type == http2.FrameHeaders
+	})
+	if len(announced) != 2 || announced[0] != announced[1] {
+		t.Errorf("the port has announced %v, want the same value twice", announced)
+	}
+}
+
 // Frames without a request are not gathered without bound: the gRPC server gets
 // them, and answers.
 func TestFramesWithoutARequest(t *testing.T) {
