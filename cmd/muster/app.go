@@ -102,6 +102,8 @@ type app struct {
 	// partOf and cluster are set in the app for one of several clusters, which leaves keys and prompts to that of the command.
 	partOf  *fleet
 	cluster *inventory.Cluster
+	// reservation is what a routine that succeeds has left undone. Its verdict among several clusters says so.
+	reservation string
 }
 
 // start checks the common flags and opens the log. It runs before every
@@ -202,7 +204,7 @@ func (e answeredError) Unwrap() error { return e.error }
 // answered reports whether standard output already has the complete result that
 // err is about.
 func answered(err error) bool {
-	for _, sentinel := range []error{errUnhealthy, errFindings, errCertificates, errExecFailed} {
+	for _, sentinel := range []error{errUnhealthy, errFindings, errCertificates, errCertificatesUnread, errExecFailed} {
 		if errors.Is(err, sentinel) {
 			return true
 		}

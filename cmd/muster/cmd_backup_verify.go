@@ -91,6 +91,9 @@ func (a *app) verifyChosen(ctx context.Context, cluster *inventory.Cluster, o pr
 	if result.Judge(ctx, cluster, o, source, backup); ctx.Err() != nil {
 		return ctx.Err()
 	}
+	if !result.Compared {
+		a.reservation = "the keys were not compared"
+	}
 	completeFindings(a.advice, result.Findings)
 	var warning, lack string
 	switch result.MissingKeys, lack, err = provision.UnsavedKeys(ctx, cluster, a.certificates(ctx, cluster), backup.File); {

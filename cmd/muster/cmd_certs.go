@@ -47,8 +47,11 @@ in ~/.ssh.`,
 	return cmd
 }
 
-// errCertificates makes certs check exit with 1, after the problems were printed.
-var errCertificates = errors.New("some certificates have problems")
+// These errors make certs check exit with 1, after the problems were printed.
+var (
+	errCertificates       = errors.New("some certificates have problems")
+	errCertificatesUnread = errors.New("some certificates could not be checked")
+)
 
 func newCertsRecoverCommand(c certs) *cobra.Command {
 	return &cobra.Command{

@@ -47,10 +47,19 @@ func checkCertificates(ctx context.Context, a *app, cluster *inventory.Cluster) 
 	}); err != nil {
 		return err
 	}
-	if !check.OK {
-		return errCertificates
+	switch {
+	case check.OK:
+		return nil
+	case isOnlyUnread(check):
+		return errCertificatesUnread
 	}
-	return nil
+	return errCertificates
+}
+
+// isOnlyUnread reports whether each problem is a host or a member that does not answer.
+func isOnlyUnread(check *provision.CertificateCheck) bool {
+	isFault := func(f provision.Finding) bool { return f.Code != "not-read" && f.Code != "host-unreachable" }
+	return len(certificateProblems(check)) == len(check.Findings) && !slices.ContainsFunc(check.Findings, isFault)
 }
 
 // printCertificates prints a line for each certificate with its locations, and the problems

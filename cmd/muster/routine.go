@@ -67,12 +67,14 @@ func (a *app) runRoutine(ctx context.Context, r routine) error {
 		one := f.appFor(c, &said)
 		err := r.run(ctx, one, c)
 		one.report(err)
-		results[slices.Index(clusters, c)] = said.result()
+		result := said.result()
+		result.Verdict = one.reservation
+		results[slices.Index(clusters, c)] = result
 		f.replay(c, &said)
 		return err
 	})
 	for i, c := range clusters {
-		results[i].Cluster, results[i].OK, results[i].Verdict = c.Name, failed[i] == nil, verdictOf(failed[i])
+		results[i].Cluster, results[i].OK, results[i].Verdict = c.Name, failed[i] == nil, verdictOf(failed[i], results[i].Verdict)
 	}
 	if r.flags.quiet {
 		results = slices.DeleteFunc(results, func(one clusterResult) bool { return one.OK && one.Result == nil })
@@ -106,8 +108,11 @@ func (f *fleet) eachAfterItsMain(
 	return failed
 }
 
-func verdictOf(err error) string {
-	if err == nil {
+func verdictOf(err error, reservation string) string {
+	switch {
+	case err == nil && reservation != "":
+		return "ok, but " + reservation
+	case err == nil:
 		return "ok"
 	}
 	first, _, _ := strings.Cut(errorText(err, true), "\n")
