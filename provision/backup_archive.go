@@ -53,7 +53,7 @@ func ListArchive(ctx context.Context, cluster *inventory.Cluster, o Options, pla
 	if errors.Is(err, datasource.ErrEmpty) {
 		return nil, nil
 	}
-	return spans, err
+	return archive.Restorable(spans), err
 }
 
 // ArchivedChanges returns the changes of a key in a continuous backup of the cluster, as
@@ -154,6 +154,7 @@ func SaveFromArchive(ctx context.Context, cluster *inventory.Cluster, o Options,
 		if err != nil {
 			return err
 		}
+		spans = archive.Restorable(spans)
 		candidates, err := want.candidates(spans)
 		if err != nil {
 			return err

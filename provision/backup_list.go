@@ -27,6 +27,8 @@ type Backups struct {
 	// Spans are the times that the backup location can restore, and Stored its snapshots. The paths of those are URLs.
 	Spans  []archive.Span
 	Stored []snapshot.Manifest
+	// Remains is the history that was written to the location last, if it has no snapshot; otherwise nil.
+	Remains *archive.Span
 	// ClusterID is that of the present history, by the hosts or else by the ledger; empty if it is unknown.
 	ClusterID string
 	// Unread has an error for each place that cannot be read.
@@ -67,7 +69,9 @@ func (b *Backups) readLocation(ctx context.Context, cluster *inventory.Cluster, 
 			m.Size, m.Revision = s.Size, s.Revision
 			b.Stored = append(b.Stored, m)
 		}
-		b.Spans = spans
+		if b.Spans = archive.Restorable(spans); len(b.Spans) < len(spans) {
+			b.Remains = &spans[len(spans)-1]
+		}
 		return err
 	})
 	if snapshot.Sort(b.Stored); errors.Is(err, datasource.ErrEmpty) {

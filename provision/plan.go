@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/kvserver/report"
+	"muster/provision/archive"
 	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/collector"
@@ -204,7 +205,7 @@ func refuseExisted(o Options, s *converge.State, seen *collector.Result) error {
 	}
 	f, existed := seen.Findings.Having(diagnosis.Existed).First()
 	if !existed {
-		if len(seen.Spans()) > 0 {
+		if len(archive.Restorable(seen.Spans())) > 0 {
 			s.Report(engine.Warning, "history", "",
 				fmt.Sprintf("the new cluster is empty; the continuous backup in %s has data from before the reset, which muster restore brings back",
 					s.Cluster.Backup.To))
@@ -218,8 +219,11 @@ func refuseExisted(o Options, s *converge.State, seen *collector.Result) error {
 	sign := fmt.Sprintf("this workstation saw cluster %s (%s) at revision %d on %s", s.Cluster.Name, known.ClusterID,
 		known.Reached, known.Seen.Local().Format(time.DateTime))
 	if spans := seen.Spans(); len(spans) > 0 {
-		sign = fmt.Sprintf("%s has a continuous backup that was last written on %s", s.Cluster.Backup.To,
-			spans[len(spans)-1].To.Local().Format(time.DateTime))
+		last := spans[len(spans)-1]
+		sign = fmt.Sprintf("%s has a continuous backup that was last written on %s", s.Cluster.Backup.To, last.To.Local().Format(time.DateTime))
+		if last.Remains {
+			sign += " and has lost its snapshots"
+		}
 	}
 	if seen.Original != nil {
 		sign += ", and the cluster still runs at " + strings.Join(seen.Original.Endpoints, ", ")

@@ -84,7 +84,10 @@ func (a *app) listBackups(ctx context.Context, cluster *inventory.Cluster, sourc
 		}
 	}
 	list.Unread = strings.Join(unread, "; ")
-	if place.URL != "" && len(all.Spans) == 0 && failure == nil { // a mistyped or unmounted directory is empty, too
+	if r := all.Remains; r != nil {
+		fmt.Fprintf(a.err, "warning: history %s in %s, last written on %s, has no snapshot, so it cannot be restored\n",
+			r.Name(), place.URL, zoned(r.To))
+	} else if place.URL != "" && len(all.Spans) == 0 && failure == nil { // a mistyped or unmounted directory is empty, too
 		fmt.Fprintf(a.err, "warning: no backup was found in %s; check its name, and that it is mounted if it is a directory\n", place.URL)
 	}
 	return cmp.Or(a.printBackups(cluster, list), failure)

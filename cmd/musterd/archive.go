@@ -38,6 +38,7 @@ expired counts the objects that a retention would delete now.
 
   --at TIME           the time, such as 2026-12-18T14:05:00Z (default the newest state)
   --history ID        the history, as list prints it, if several clusters have written here
+  --remains           for list: also the history that was written last, if it has no snapshot
   --key KEY           a key for changes; may be repeated
   --related REGEXP    for the key before it: also say when other keys that match were created and deleted
   --names REGEXP      for changes: also list the keys that match
@@ -59,6 +60,7 @@ func runArchive(ctx context.Context, args []string, stdout io.Writer) error {
 	flags.SetOutput(io.Discard)
 	flags.StringVar(&at, "at", "", "")
 	flags.StringVar(&history, "history", "", "")
+	remains := flags.Bool("remains", false, "")
 	var wanted wantedChanges
 	wanted.addFlags(flags)
 	addPlaceFlags(flags, &place)
@@ -103,7 +105,7 @@ func runArchive(ctx context.Context, args []string, stdout io.Writer) error {
 	var result any
 	switch flags.Arg(0) {
 	case "list":
-		result, err = listSpans(ctx, store)
+		result, err = listSpans(ctx, store, *remains)
 	case "expired":
 		result, err = retention.Expired(ctx, store, time.Now())
 	case "probe":
@@ -137,8 +139,12 @@ type listedSpan struct {
 	Stored []report.Stored `json:"stored"`
 }
 
-func listSpans(ctx context.Context, store archive.Store) (all []listedSpan, err error) {
-	spans, err := archive.History(ctx, store)
+func listSpans(ctx context.Context, store archive.Store, withRemains bool) (all []listedSpan, err error) {
+	list := archive.History
+	if withRemains {
+		list = archive.HistoryWithRemains
+	}
+	spans, err := list(ctx, store)
 	for _, s := range spans {
 		all = append(all, listedSpan{s, s.Stored()})
 	}

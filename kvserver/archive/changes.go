@@ -123,7 +123,7 @@ func (r *reading) changes(ctx context.Context, keys []Followed, names *regexp.Re
 		err = hint.Add(errors.New("the backup has no earlier snapshot that can be read"), "pass --since with a later time")
 	}
 	if err != nil {
-		return nil, cmp.Or(r.damage, err)
+		return nil, cmp.Or(r.damage, r.explain(err))
 	}
 	snapshot, last := s.objects[position], s.Index
 	found := &Segment{Earlier: count > 1, names: names}

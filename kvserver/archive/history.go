@@ -43,6 +43,8 @@ type Span struct {
 	// Periodic reports that the span has only the states of its snapshots, which the hosts of an etcd have
 	// sent, or the retention has left.
 	Periodic bool `json:"periodic,omitempty"`
+	// Remains reports a series without a snapshot, which has no state. Only HistoryWithRemains returns one.
+	Remains bool `json:"remains,omitempty"`
 
 	series  *series
 	objects []object // snapshots first
@@ -64,6 +66,12 @@ func (s Span) Stored() (all []report.Stored) {
 // cluster was restored or created again, if objects are missing, or if the store was unreachable
 // for so long that the log did not reach back.
 func History(ctx context.Context, store Store) ([]Span, error) {
+	_, all, err := listTrimmed(ctx, store)
+	return spansOf(all), err
+}
+
+// listTrimmed is listSeries without the parts that failed uploads have left at the ends of the spans.
+func listTrimmed(ctx context.Context, store Store) (listing, []*series, error) {
 	l, all, err := listSeries(ctx, store)
 	var checks sync.WaitGroup
 	for _, s := range all {
@@ -72,7 +80,7 @@ func History(ctx context.Context, store Store) ([]Span, error) {
 		}
 	}
 	checks.Wait()
-	return spansOf(all), err
+	return l, all, err
 }
 
 func allSeries(ctx context.Context, store Store) ([]*series, error) {
@@ -178,18 +186,28 @@ func (s *series) spans() []Span {
 	for i := range all {
 		all[i].From, all[i].To = extent(all[i].objects, time.Now())
 		all[i].Broken = all[i].Index < s.tip().last
+		all[i].takeIdentity()
 		if h := s.head; h != nil {
-			all[i].Lineage, all[i].Endpoints, all[i].Token, all[i].ClusterName = h.Lineage, h.Endpoints, h.Token, h.Name
-			all[i].Broken, all[i].Revision = all[i].Broken || all[i].Index < h.Index, h.Revision
-			if !all[i].Broken {
+			if all[i].Broken = all[i].Broken || all[i].Index < h.Index; !all[i].Broken {
 				all[i].Keys = h.Keys
-			}
-			if h.Lineage.ID != 0 {
-				all[i].Origin = strconv.FormatUint(h.Lineage.ID, 16)
 			}
 		}
 	}
 	return all
+}
+
+// takeIdentity fills in whose data the series of a span has, and how far that has got.
+func (s *Span) takeIdentity() {
+	if h := s.series.head; h != nil {
+		s.Lineage, s.Revision, s.Endpoints, s.Token, s.ClusterName = h.Lineage, h.Revision, h.Endpoints, h.Token, h.Name
+	}
+	origin := s.Lineage.ID
+	if s.series.periodic { // etcd has no such ID, so the number of the series tells the lives of a cluster apart
+		origin, _ = branchBegin(s.series.name, s.Cluster)
+	}
+	if origin != 0 {
+		s.Origin = strconv.FormatUint(origin, 16)
+	}
 }
 
 func (s *Span) add(o object) {

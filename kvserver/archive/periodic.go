@@ -84,16 +84,12 @@ func (l listing) readPeriodic(ctx context.Context) (all []*series, err error) {
 
 // periodicSpan is the one span of such a series. It has no index, because a snapshot does not show one.
 func (s *series) periodicSpan() Span {
-	number, _ := branchBegin(s.name, s.cluster())
-	span := Span{
-		Cluster: s.cluster(), History: s.name, Origin: strconv.FormatUint(number, 16), Revision: int64(s.tip().last),
-		Snapshots: len(s.objects), Periodic: true, series: s, objects: s.objects,
-	}
+	span := Span{Cluster: s.cluster(), History: s.name, Snapshots: len(s.objects), Periodic: true, series: s, objects: s.objects}
+	span.takeIdentity()
+	span.Revision = int64(s.tip().last) // some stores never replace the head
 	span.From, span.To = extent(s.objects, time.Now())
-	if h := s.head; h != nil {
-		if span.Endpoints, span.Token, span.ClusterName = h.Endpoints, h.Token, h.Name; h.Revision == span.Revision {
-			span.Keys = h.Keys
-		}
+	if h := s.head; h != nil && h.Revision == span.Revision {
+		span.Keys = h.Keys
 	}
 	return span
 }

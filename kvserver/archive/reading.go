@@ -99,9 +99,9 @@ func (r *reading) resolve(ctx context.Context) (Span, time.Time, error) {
 			r.point.History = span.History
 			return span, at, nil
 		case r.damage == nil:
-			return Span{}, at, err
+			return Span{}, at, r.explain(err)
 		case !slices.ContainsFunc(spans, func(s Span) bool { return s.History == r.point.History }):
-			return Span{}, at, hint.Add(fmt.Errorf("the backup has no snapshot that can be read: %w", r.damage), "restore another backup; muster backup list shows them")
+			return Span{}, at, hint.Add(fmt.Errorf("the backup has no snapshot that can be read: %w", r.damage), otherBackup)
 		case errors.As(err, &gap):
 			excluded, failed := r.sift(ctx, gap.before.leadingTo(gap.before.To))
 			if failed != nil {
@@ -114,6 +114,16 @@ func (r *reading) resolve(ctx context.Context) (Span, time.Time, error) {
 		return Span{}, at, fmt.Errorf("%w (%w)", err, r.damage)
 	}
 }
+
+// explain corrects the error for a location without a backup if that has only lost its snapshots.
+func (r *reading) explain(err error) error {
+	if !errors.Is(err, errEmpty) || !slices.ContainsFunc(r.all, func(s *series) bool { return len(s.objects) > 0 }) {
+		return err
+	}
+	return hint.Add(errors.New("the backup has changes, but no snapshot to apply them to"), otherBackup)
+}
+
+const otherBackup = "restore another backup; muster backup list shows them"
 
 // readTries is how often a download is begun if it breaks off.
 const readTries = 3

@@ -76,6 +76,8 @@ type Span struct {
 	// Periodic reports that the span has only the states of its snapshots, which the hosts of an etcd have
 	// sent, or the retention has left.
 	Periodic bool `json:"periodic,omitempty"`
+	// Remains reports a history without a snapshot, from which nothing can be restored. It is listed only with --remains.
+	Remains bool `json:"remains,omitempty"`
 }
 
 // Sent is the file in which musterd send leaves its last result, beside the scheduled snapshots of an etcd.

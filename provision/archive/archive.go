@@ -68,21 +68,21 @@ type Reader struct {
 }
 
 // List returns the times that can be restored, oldest first.
-func (r Reader) List(ctx context.Context) ([]Span, error) {
-	spans, _, err := r.Catalog(ctx)
+func (r Reader) List(ctx context.Context) (spans []Span, err error) {
+	err = r.run(ctx, &spans, nil, "list", "")
 	return spans, err
 }
 
 // Stored is a snapshot in a backup location.
 type Stored = report.Stored
 
-// Catalog is List with the snapshots of all spans.
+// Catalog is List with the snapshots of all spans. The last span can be Remains.
 func (r Reader) Catalog(ctx context.Context) (spans []Span, stored []Stored, err error) {
 	var listed []struct {
 		Span
 		Stored []Stored `json:"stored"`
 	}
-	err = r.run(ctx, &listed, nil, "list", "")
+	err = r.run(ctx, &listed, []string{"--remains"}, "list", "")
 	for _, l := range listed {
 		spans, stored = append(spans, l.Span), append(stored, l.Stored...)
 	}

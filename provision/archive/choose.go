@@ -12,6 +12,11 @@ func (s Span) Name() string { return cmp.Or(s.History, s.Cluster) }
 // ShortID returns the end of the name of a history, by which people choose it.
 func ShortID(name string) string { return name[max(0, len(name)-6):] }
 
+// Restorable returns the spans without the remains of a history that has lost its snapshots.
+func Restorable(spans []Span) []Span {
+	return slices.DeleteFunc(slices.Clone(spans), func(s Span) bool { return s.Remains })
+}
+
 // Candidates returns the last span of each history that may have the state at a time, in the
 // order of the spans. A zero time is the newest state. A history that a restore had replaced by
 // then is no candidate.
@@ -65,7 +70,8 @@ func MarkReplaced(spans []Span, succession []string) {
 		}
 		for _, later := range spans {
 			goesOn := func(other Span) bool { return other.Name() == s.Name() && !other.To.Before(later.From) }
-			if later.Revision == 0 && slices.Contains(succession[at+1:], later.Cluster) && !slices.ContainsFunc(spans, goesOn) {
+			isHeadless := later.Revision == 0 && !later.Remains
+			if isHeadless && slices.Contains(succession[at+1:], later.Cluster) && !slices.ContainsFunc(spans, goesOn) {
 				spans[i].Replaced = later.From
 				break
 			}

@@ -125,7 +125,7 @@ func (r *Result) Of(host string) HostReadings {
 	return HostReadings{}
 }
 
-// Spans returns what the continuous backup can restore, as far as it was read.
+// Spans returns what was written to the backup location, as far as it was read. The last span can be remains.
 func (r *Result) Spans() []archive.Span {
 	if r.Backup == nil {
 		return nil

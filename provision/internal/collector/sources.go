@@ -11,7 +11,7 @@ import (
 
 // Tools read what needs the program musterd, on a host or on the workstation.
 type Tools interface {
-	// Spans lists the continuous backup.
+	// Spans lists the continuous backup, with its remains.
 	Spans(ctx context.Context) ([]archive.Span, error)
 	// Inspect reads the data directory of a host.
 	Inspect(ctx context.Context, host string) (Data, error)

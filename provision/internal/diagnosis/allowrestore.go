@@ -36,11 +36,7 @@ func (d *diagnosis) signOfOriginal(snapshot Restored) string {
 		return unread
 	}
 	if b := d.Backup; b != nil {
-		deleted := d.Workstation.Deleted // a cluster that a colleague has created since then has the same ID
-		goesOn := func(end archive.Span) bool {
-			return !d.replaced(end.Cluster) || (!deleted.IsZero() && end.From.After(deleted))
-		}
-		if slices.ContainsFunc(archive.Candidates(b.Spans, time.Time{}), goesOn) {
+		if slices.ContainsFunc(archive.Candidates(b.Spans, time.Time{}), d.mayGoOn) {
 			return "it has written to the backup location"
 		}
 		if b.ReadError != "" && d.Workstation.Deleted.IsZero() {

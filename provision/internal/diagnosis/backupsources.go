@@ -56,7 +56,7 @@ func (d *diagnosis) histories(known []Source) (ours, others []Source) {
 			}
 		}
 	}
-	ends := archive.Candidates(d.Backup.Spans, time.Time{})
+	ends := archive.Candidates(archive.Restorable(d.Backup.Spans), time.Time{})
 	for _, span := range ends {
 		head := HeadOf(span)
 		end := head.MovedTo(span.Index)
@@ -73,6 +73,33 @@ func (d *diagnosis) histories(known []Source) (ours, others []Source) {
 		}
 	}
 	return ours, others
+}
+
+// remains returns the witness for a history that has lost its snapshots. Beside the data of a member it counts only if
+// it is of the same history, because the operator may have given it up and created the cluster again.
+func (d *diagnosis) remains(known []Source) []Source {
+	if d.Backup == nil {
+		return nil
+	}
+	at := slices.IndexFunc(d.Backup.Spans, func(s archive.Span) bool { return s.Remains })
+	if at < 0 {
+		return nil
+	}
+	span, copies := d.Backup.Spans[at], ofKind(known, Copy)
+	s := newSource(Witness, "the rest of history "+span.Name()+" in the backup location", HeadOf(span))
+	s.Span = span
+	isOwn := len(copies) == 0 || slices.ContainsFunc(copies, func(c Source) bool { return related(c.Holds, s.Holds) })
+	if !isOwn || !d.mayGoOn(span) || span.From.Before(d.Workstation.Deleted) {
+		return nil
+	}
+	return []Source{s}
+}
+
+// mayGoOn reports whether the cluster that has written a span is not known to have ended. A cluster that a colleague has
+// created since a reset has the same ID.
+func (d *diagnosis) mayGoOn(span archive.Span) bool {
+	deleted := d.Workstation.Deleted
+	return !d.replaced(span.Cluster) || (!deleted.IsZero() && span.From.After(deleted))
 }
 
 // HeadOf returns the last position that is recorded for the history of a span.

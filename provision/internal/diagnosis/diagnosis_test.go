@@ -108,6 +108,9 @@ func backup(change func(*Backup)) accident {
 	}
 }
 
+func losesSnapshots(b *Backup) { b.Spans[0].Remains = true }
+func forgets(w *Workstation)   { w.ClusterID, w.Lineage, w.Revision = "", report.Lineage{}, 0 }
+
 func workstation(change func(*Workstation)) accident {
 	return func(o *Observation) { change(&o.Workstation) }
 }
@@ -183,6 +186,12 @@ func TestFindings(t *testing.T) {
 			"cluster address-changed: recover (backup-store) blocks"},
 		"all lost, backup unusable": {3, []accident{on("abc", empties), backup(func(b *Backup) { b.Spans = nil }), workstation(func(w *Workstation) { w.Snapshots = []snapshot.Manifest{{Path: "s.db"}} })},
 			"cluster data-lost: restore s.db blocks"},
+		"all lost, backup without snapshot": {3, []accident{on("abc", isNew), backup(losesSnapshots), workstation(forgets)},
+			"cluster data-lost: restore FILE (snapshot) blocks"},
+		"reset, backup without snapshot": {3, []accident{on("abc", isNew), backup(losesSnapshots), workstation(forgets),
+			workstation(func(w *Workstation) { w.Deleted = now })}, "cluster not-installed: apply"},
+		"created again beside a backup without snapshot": {1, []accident{backup(losesSnapshots), workstation(forgets),
+			on("a", func(h *Host) { h.Member.Lineage.ID = 2 })}, ""},
 		"all lost, with snapshot": {1, []accident{on("a", empties), workstation(func(w *Workstation) { w.Snapshots = []snapshot.Manifest{{Path: "my backups/s.db"}} })},
 			"cluster data-lost: restore 'my backups/s.db' blocks"},
 		"restore interrupted": {3, []accident{on("abc", empties), on("a", func(h *Host) { h.Interrupted = Command{Verb: Restore} })}, "cluster interrupted: restore"},

@@ -355,7 +355,7 @@ type Backup struct {
 	Error, Hint string
 	// CheckSkipped names the member that has given up the last verification, and says why.
 	CheckSkipped string `json:",omitzero"`
-	// Spans are what it can restore, if it was read.
+	// Spans are what it can restore, if it was read. The last one can be the remains of a history without a snapshot.
 	Spans     []archive.Span
 	Encrypted bool
 	// ReadError says why the workstation could not list it, if that was tried.

@@ -87,8 +87,10 @@ func (d *diagnosis) majority() {
 	}
 }
 
-// hasBackup reports whether the continuous backup has data that was not deleted on purpose.
-func (d *diagnosis) hasBackup() bool { return len(ofKind(d.sources(""), Continuous)) > 0 }
+// hasBackup reports whether the continuous backup shows data that was not deleted on purpose, even if it cannot restore it.
+func (d *diagnosis) hasBackup() bool {
+	return slices.ContainsFunc(d.sources(""), func(s Source) bool { return s.Kind == Continuous || s.Span.Remains })
+}
 
 // addRebuild adds a finding with the command that Rebuild has chosen.
 func (d *diagnosis) addRebuild(f Finding, decision Decision) {

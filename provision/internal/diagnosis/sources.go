@@ -45,7 +45,7 @@ type Source struct {
 
 func (s Source) String() string {
 	text := fmt.Sprintf([...]string{"the data on %s", "history %s of the continuous backup", "the snapshot %s", "%s"}[s.Kind], s.Name)
-	if s.Span.Periodic {
+	if s.Kind == Continuous && s.Span.Periodic {
 		text = "the newest snapshot of history " + s.Name + " in the backup location"
 	}
 	if s.Holds.Revision > 0 && !s.Holds.Estimated {
@@ -99,7 +99,7 @@ func (d *diagnosis) sources(from string) (all []Source) {
 	if seen, ok := d.remembered(all); ok {
 		all = append(all, newSource(Witness, "the ledger of this workstation", seen))
 	}
-	all = append(all, d.backupsOf(all)...)
+	all = slices.Concat(all, d.backupsOf(all), d.remains(all))
 	if hasOthers := len(ofKind(all, Copy, Continuous, File)) > 0; hasOthers {
 		unserved = slices.DeleteFunc(unserved, func(s Source) bool { return s.Name != from })
 	}

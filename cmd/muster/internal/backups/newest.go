@@ -40,7 +40,7 @@ func (s Source) OrNewest(ctx context.Context, cluster *inventory.Cluster, o prov
 		if err == nil && len(spans) > 0 {
 			return c, nil
 		}
-		c.Failure = cmp.Or(err, hint.Add(errors.New("there is no backup in "+place.URL), "run muster status"))
+		c.Failure = cmp.Or(err, hint.Add(errors.New(place.URL+" has no backup that can be restored"), "run muster status"))
 	}
 	all := provision.ListBackups(ctx, cluster, o, archive.Place{})
 	for _, u := range all.Unread {

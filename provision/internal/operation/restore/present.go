@@ -162,6 +162,8 @@ func (s *Restore) compare(ctx context.Context, loss *Loss) {
 	}
 	for _, other := range decision.Losses {
 		switch {
+		case other.Span.Remains:
+			s.Report(engine.Warning, "confirm", "", other.Loss()+"; they cannot be restored from there, because it has no snapshot")
 		case !slices.ContainsFunc(decision.Best, func(best diagnosis.Source) bool { return best.Name == other.Name }):
 		case other.Serves:
 			loss.Further = append(loss.Further, other.Loss())

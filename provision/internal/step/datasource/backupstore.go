@@ -11,7 +11,9 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -119,7 +121,7 @@ func WithBackup(ctx context.Context, s *Run, tools *Reader, place archive.Place,
 	if !OnHosts(s.Cluster, place) {
 		return Here(ctx, s.Programs.Source, s.Cluster.Backup, place, do)
 	}
-	h, _, err := Newest(ctx, s.Run, place.URL)
+	h, err := Newest(ctx, s.Run, place.URL)
 	if err != nil {
 		return err
 	}
@@ -133,7 +135,7 @@ func WithBackup(ctx context.Context, s *Run, tools *Reader, place archive.Place,
 	return do(archive.Reader{Program: program, Place: place, Host: host{h}})
 }
 
-// newestScript prints the last log and the last snapshot of each series in the directory $1.
+// newestScript prints the last log, the last snapshot and the head of each series in the directory $1.
 const newestScript = `for series in "$1"/*; do
 	for kind in snapshot log; do
 		last=
@@ -142,17 +144,22 @@ const newestScript = `for series in "$1"/*; do
 		done
 		printf '%s\n' "${last##*/}"
 	done
+	if [ -f "$series/head.json.zst" ] || [ -f "$series/history.json.zst" ]; then echo head; fi
 done`
 
 // objectTime finds the nanoseconds in a name of the continuous backup, or the time in that of a scheduled snapshot.
 var objectTime = regexp.MustCompile(`(?m)-(?:(\d+)(?:\.db)?\.zst|(\w+)-r\d+-\d+B\.db)(?:\.age)?$`)
 
-// Newest returns the connected host that has the newest object in a directory, and the time of
-// that object. It changes nothing on a host. The error can be ErrEmpty.
-func Newest(ctx context.Context, r *engine.Run, dir string) (best *engine.Host, newest time.Time, err error) {
+// Newest returns the connected host that has the newest object in a directory. It changes nothing on a host.
+// The error can be ErrEmpty.
+func Newest(ctx context.Context, r *engine.Run, dir string) (best *engine.Host, err error) {
+	var newest time.Time
 	for _, h := range r.Only(func(h *engine.Host) bool { return h.Remote != nil }) {
 		result, failed := h.Remote.Run(ctx, remote.Command{Label: "look for the continuous backup", Script: newestScript, Args: []string{dir}})
 		err = cmp.Or(err, failed)
+		if best == nil && slices.Contains(strings.Fields(result.Stdout), "head") { // it still shows that the cluster has existed
+			best = h
+		}
 		for _, m := range objectTime.FindAllStringSubmatch(result.Stdout, -1) {
 			at, _ := time.Parse("20060102T150405Z", m[2]) // it is zero for the other kind
 			if n, err := strconv.ParseInt(m[1], 10, 64); err == nil {
@@ -164,9 +171,9 @@ func Newest(ctx context.Context, r *engine.Run, dir string) (best *engine.Host, 
 		}
 	}
 	if best == nil {
-		return nil, newest, cmp.Or(err, ErrEmpty)
+		return nil, cmp.Or(err, ErrEmpty)
 	}
-	return best, newest, nil
+	return best, nil
 }
 
 // host implements archive.Host.
@@ -202,13 +209,13 @@ func (h host) run(ctx context.Context, script string, args ...string) (stdout, s
 // patience bounds a question that an operation can go on without.
 const patience = 20 * time.Second
 
-// Spans returns the spans of the cluster's continuous backup, for an operation that can go on
+// Spans returns the spans of the cluster's continuous backup with its remains, for an operation that can go on
 // without them.
 func Spans(ctx context.Context, s *Run, tools *Reader) (spans []archive.Span, err error) {
 	err = WithBackup(ctx, s, tools, BackupPlace(s.Cluster), func(r archive.Reader) (err error) {
 		ctx, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
-		if spans, err = r.List(ctx); errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		if spans, _, err = r.Catalog(ctx); errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			err = fmt.Errorf("no answer within %v", patience)
 		}
 		return err

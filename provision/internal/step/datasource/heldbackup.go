@@ -25,7 +25,7 @@ func (r *Reader) HoldState(
 ) (file Held, state archive.State, err error) {
 	b, h := s.Cluster.Backup, s.Hosts[0]
 	if path.IsAbs(b.To) {
-		if h, _, err = Newest(ctx, s.Run, b.To); err != nil {
+		if h, err = Newest(ctx, s.Run, b.To); err != nil {
 			return file, state, err
 		}
 	}
