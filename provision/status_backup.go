@@ -5,6 +5,7 @@ import (
 	"path"
 	"time"
 
+	"muster/provision/archive"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 )
@@ -24,6 +25,8 @@ type BackupStatus struct {
 	// OnHosts and OnWorkstation are the times of the newest snapshots of the present history there; zero if none was found.
 	OnHosts       time.Time `json:"onHosts,omitzero"`
 	OnWorkstation time.Time `json:"onWorkstation,omitzero"`
+	// InLocation is the time of the newest state that the workstation has found in the location, if no member reports Complete.
+	InLocation time.Time `json:"inLocation,omitzero"`
 	// Unread names the places that could not be read, so that they may have a newer backup.
 	Unread []string `json:"unread,omitempty"`
 }
@@ -50,7 +53,13 @@ func (b *BackupStatus) addSnapshots(r *collector.Result, clusterID string) {
 	}
 	to := r.Evidence.Setup.BackupTo
 	if to != "" && b.Complete.IsZero() {
-		b.Unread = append(b.Unread, to)
+		for _, span := range archive.Restorable(r.Spans()) {
+			note(&b.InLocation, span.To, span.Cluster)
+		}
+		// An empty location may only be unmounted.
+		if r.Evidence.Store.State != collector.Present {
+			b.Unread = append(b.Unread, to)
+		}
 	}
 	if path.IsAbs(to) && (len(r.Hosts) == 1 || len(r.Findings.With(diagnosis.BackupNotShared)) > 0) {
 		b.Directory = to

@@ -214,8 +214,10 @@ func backupText(s provision.Status) string {
 	if len(b.Unread) > 0 {
 		unread = "; unknown: " + strings.Join(b.Unread, ", ")
 	}
-	offHosts := slices.MaxFunc([]time.Time{b.Complete, b.OnWorkstation}, time.Time.Compare)
+	offHosts := slices.MaxFunc([]time.Time{b.Complete, b.OnWorkstation, b.InLocation}, time.Time.Compare)
 	switch {
+	case b.InLocation.After(b.OnWorkstation) && b.OnHosts.Sub(b.InLocation) <= samePeriod:
+		return "newest backup: " + age(b.InLocation) + ", in the backup location" + unread
 	case offHosts.IsZero() && b.OnHosts.IsZero() && unread == "":
 		return "newest backup: none yet"
 	case offHosts.IsZero() && b.OnHosts.IsZero():

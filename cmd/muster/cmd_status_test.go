@@ -36,6 +36,8 @@ func TestBackupTextSaysWhereTheNewestIs(t *testing.T) {
 	for want, b := range map[string]provision.BackupStatus{
 		"just now, only on the hosts; off the hosts: just now": {OnHosts: now, OnWorkstation: earlier},
 		"just now, off the hosts, on this workstation":         {OnHosts: earlier, OnWorkstation: now},
+		"just now, in the backup location":                     {OnWorkstation: earlier, InLocation: now},
+		"only on the hosts; off the hosts: 5 h ago":            {OnHosts: now, InLocation: now.Add(-5 * time.Hour)},
 		", off the hosts":                 {OnHosts: now, Complete: earlier, Periodic: true},
 		", off the hosts only if /mnt is": {Complete: now, Periodic: true, Directory: "/mnt"},
 	} {
