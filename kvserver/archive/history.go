@@ -203,7 +203,7 @@ func (s *Span) takeIdentity() {
 	}
 	origin := s.Lineage.ID
 	if s.series.periodic { // etcd has no such ID, so the number of the series tells the lives of a cluster apart
-		origin, _ = branchBegin(s.series.name, s.Cluster)
+		origin = s.series.number()
 	}
 	if origin != 0 {
 		s.Origin = strconv.FormatUint(origin, 16)

@@ -138,6 +138,33 @@ func TestSeveralHistories(t *testing.T) {
 	}
 }
 
+// A cluster that is created again gets the ID that a restore has replaced.
+func TestOrderOfHistories(t *testing.T) {
+	for name, test := range map[string]struct {
+		objects  []string
+		periodic []string
+		want     string // the history, or a part of the error
+	}{
+		"created again after a restore":   {objects: []string{"a.1 s1@10", "a.3 s1@30", "b.2 s1@20"}, want: "a.3"},
+		"the first life is deleted":       {objects: []string{"a.3 s1@30", "b.2 s1@20"}, want: "a.3"},
+		"restored under an earlier clock": {objects: []string{"a.1 s1@30", "b.2 s1@20"}, want: "both write"},
+		"etcd, created again":             {[]string{"a.1 s1@10", "a.2 s1@30", "b.1 s1@20"}, []string{"a.1", "a.2", "b.1"}, "a.2"},
+		"etcd under an earlier clock":     {[]string{"a.1 s1@30", "b.1 s1@20"}, []string{"a.1", "b.1"}, "both write"},
+		"created again with etcd":         {[]string{"a.1 s1@30", "a.9 s1@10"}, []string{"a.1"}, "a.1"},
+	} {
+		all := headed(named(t, test.objects...), map[string]uint64{"a.1": 1, "a.2": 2, "a.3": 3, "a.9": 9})
+		for _, s := range all {
+			if s.periodic = slices.Contains(test.periodic, s.name); s.cluster() == "b" {
+				s.head.Replaces = []string{"a"}
+			}
+		}
+		span, _, err := Point{}.resolve(spansOf(all))
+		if err == nil && span.History != test.want || err != nil && (test.want != "both write" || !strings.Contains(err.Error(), test.want)) {
+			t.Errorf("%s: %q, %v; want %s", name, span.History, err, test.want)
+		}
+	}
+}
+
 // Lists show whole seconds: the beginning rounded down, and the end rounded up.
 func TestListedTimesCanBeRestored(t *testing.T) {
 	from, to := time.Unix(10, 5e8), time.Unix(20, 5e8)
@@ -149,10 +176,10 @@ func TestListedTimesCanBeRestored(t *testing.T) {
 	}
 }
 
-// A leader of an earlier release continues the series with the highest number.
+// The numbers order the series of all clusters, whatever the clocks say.
 func TestNewSeriesHasTheHighestNumber(t *testing.T) {
 	for want, text := range map[string][]string{
-		"a.5": nil, "a.8": {"a s1@1", "a.3 s1@1", "a.7 s1@1", "ab.9 s1@1", "b.8 s1@1"}, "a.11": {"a.9 s1@1", "a.10 s1@1"},
+		"a.5": nil, "a.10": {"a s1@1", "a.3 s1@1", "a.7 s1@1", "ab.9 s1@1", "b.8 s1@1"}, "a.11": {"a.9 s1@1", "a.10 s1@1"},
 	} {
 		if got := newSeries(group(named(t, text...)), "a", time.UnixMilli(5)); got != want {
 			t.Errorf("of %q: %s, want %s", text, got, want)

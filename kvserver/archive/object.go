@@ -66,16 +66,6 @@ func isOwnName(name string) bool { return ownName.MatchString(name) }
 
 func branchName(cluster string, number uint64) string { return fmt.Sprintf("%s.%d", cluster, number) }
 
-// branchBegin returns the number of a series of a cluster; ok is false for another cluster.
-func branchBegin(name, cluster string) (number uint64, ok bool) {
-	if name == cluster {
-		return 0, true
-	}
-	text, ok := strings.CutPrefix(name, cluster+".")
-	number, err := strconv.ParseUint(text, 10, 64)
-	return number, ok && err == nil
-}
-
 var seriesName = regexp.MustCompile(`^[0-9a-f]+(?:\.\d+)?$`)
 
 var objectName = regexp.MustCompile(`^([0-9a-f]+(?:\.\d+)?)/(snapshot|log)-(?:(\d{20})-)?(\d{20})-(\d+)-(\d+)(\.db)?\.zst(\.age)?$`)

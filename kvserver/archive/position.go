@@ -184,13 +184,11 @@ func (u *uploader) reportMissing(all []*series) (found bool) {
 }
 
 // newSeries returns the name for a further series of a cluster. The time keeps two clusters with
-// one ID apart.
+// one ID apart. The number is above those of all clusters, so that a wrong clock cannot change their order.
 func newSeries(all []*series, cluster string, now time.Time) string {
 	number := nanoseconds(now) / uint64(time.Millisecond)
 	for _, s := range all {
-		if other, ok := branchBegin(s.name, cluster); ok {
-			number = max(number, other+1)
-		}
+		number = max(number, s.number()+1)
 	}
 	return branchName(cluster, number)
 }

@@ -152,8 +152,7 @@ func (r *sending) findSeries(ctx context.Context) (*series, error) {
 		return nil, fmt.Errorf("read the revision of the cluster: %w", err)
 	}
 	if int64(own.tip().last) > revision {
-		number, _ := branchBegin(own.name, r.snapshot.ClusterID)
-		own = &series{name: branchName(r.snapshot.ClusterID, number+1)}
+		own = &series{name: branchName(r.snapshot.ClusterID, own.number()+1)}
 	}
 	r.result.Newest, r.result.Revision = own.tip().time, int64(own.tip().last)
 	return own, nil

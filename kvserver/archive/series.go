@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"muster/kvserver/internal/backup/objectstore"
@@ -26,6 +27,13 @@ type series struct {
 func (s *series) cluster() string {
 	id, _, _ := strings.Cut(s.name, ".")
 	return id
+}
+
+// number returns the number in the name; 0 if it has none.
+func (s *series) number() uint64 {
+	_, text, _ := strings.Cut(s.name, ".")
+	number, _ := strconv.ParseUint(text, 10, 64)
+	return number
 }
 
 // tip returns the object that goes furthest, a log if there is a choice.
@@ -136,9 +144,13 @@ func (s *series) continues(earlier *series) bool {
 // succeeds reports whether a series is known to have begun after another one, whatever the clocks
 // have said.
 func (s *series) succeeds(other *series) bool {
-	own, _ := branchBegin(s.name, s.cluster())
-	number, sameCluster := branchBegin(other.name, s.cluster())
-	return sameCluster && own > number || s.head != nil && slices.Contains(s.head.Replaces, other.cluster())
+	sameKind := s.periodic == other.periodic // the senders of an etcd count from 1
+	if s.cluster() == other.cluster() {
+		return sameKind && s.number() > other.number()
+	}
+	// A cluster that is created again gets the ID that a restore has replaced, in a series with a higher number.
+	isCreatedAgain := sameKind && other.number() > s.number()
+	return s.head != nil && slices.Contains(s.head.Replaces, other.cluster()) && !isCreatedAgain
 }
 
 // ownSeries returns the series that goes furthest among those of the member's history; nil if
