@@ -233,9 +233,15 @@ func (c *hostCertificates) served(ctx context.Context, h *engine.Host, in *pki.I
 	if len(client.Cert) == 0 || len(client.Key) == 0 {
 		return // the workstation's part says so
 	}
-	for _, s := range rotation.LookAtServed(ctx, h, client) {
+	const fix = "; run muster status to see whether the member is running"
+	ports := rotation.LookAtServed(ctx, h, client)
+	if len(ports) > 0 && !slices.ContainsFunc(ports, func(s rotation.Served) bool { return s.Err == nil }) {
+		c.failed(h, diagnosis.NotRead, "no port of its member answers: "+ports[0].Err.Error()+fix)
+		return
+	}
+	for _, s := range ports {
 		if s.Err != nil {
-			c.failed(h, diagnosis.NotRead, s.Err.Error()+"; run muster status to see whether the member is running")
+			c.failed(h, diagnosis.NotRead, s.Err.Error()+fix)
 			continue
 		}
 		one, _ := judgeCertificate(h, in, string(s.Role), s.PEM())
