@@ -24,6 +24,7 @@ import (
 	"muster/provision/inventory"
 	"muster/provision/plan"
 	"muster/provision/remote"
+	"muster/provision/snapshot"
 )
 
 // planSteps determine what is to be done on hosts whose state is known. They change nothing.
@@ -205,11 +206,7 @@ func refuseExisted(o Options, s *converge.State, seen *collector.Result) error {
 	}
 	f, existed := seen.Findings.Having(diagnosis.Existed).First()
 	if !existed {
-		if len(archive.Restorable(seen.Spans())) > 0 {
-			s.Report(engine.Warning, "history", "",
-				fmt.Sprintf("the new cluster is empty; the continuous backup in %s has data from before the reset, which muster restore brings back",
-					s.Cluster.Backup.To))
-		}
+		warnOfReset(s, archive.Restorable(seen.Spans()))
 		if err := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Create}, seen.Observation); err != nil {
 			return engine.Local(err)
 		}
@@ -230,6 +227,22 @@ func refuseExisted(o Options, s *converge.State, seen *collector.Result) error {
 	}
 	return engine.Local(hint.Add(fmt.Errorf("%w: no host has data, but %s", ErrExisted, sign),
 		f.Remedy+"; muster apply --new-cluster starts without the data"))
+}
+
+// warnOfReset names the way back to the data that a reset has deleted, if the backup location shows such data.
+func warnOfReset(s *converge.State, spans []archive.Span) {
+	if len(spans) == 0 {
+		return
+	}
+	last := spans[len(spans)-1]
+	command := "restore --history " + last.Name()
+	// The snapshot of the reset also has the writes of the last seconds. One of an earlier reset has none of this history.
+	saved, _ := snapshot.List(s.Members.BackupDir(beforeReset), s.Cluster.Name) // a colleague may have run the reset
+	if snapshot.Sort(saved); len(saved) > 0 && !saved[0].Time.Before(last.From.Truncate(time.Second)) {
+		command = snapshot.RestoreCommand(saved[0].Path)
+	}
+	cause := "the new cluster is empty; the continuous backup in " + s.Cluster.Backup.To + " has data from before the reset"
+	s.Report(engine.Warning, "history", "", cause+"; to bring that back instead, run muster "+command)
 }
 
 // forgetEnded ends the ledger's entry before a new cluster is created, which may get the same ID.

@@ -23,6 +23,9 @@ import (
 	"muster/provision/snapshot"
 )
 
+// beforeReset is the folder for the snapshots that a reset saves.
+const beforeReset = "before-reset"
+
 // lastSave saves all data of a cluster before a reset deletes it. It deletes no snapshot of an earlier reset:
 // each may be the last one of its cluster.
 type lastSave struct {
@@ -71,7 +74,7 @@ func (l *lastSave) savedEarlier() string {
 }
 
 func (l *lastSave) save(ctx context.Context) error {
-	place := snapshot.Place{Dir: l.Members.BackupDir("before-reset"), Recipient: l.Cluster.Backup.EncryptTo()}
+	place := snapshot.Place{Dir: l.Members.BackupDir(beforeReset), Recipient: l.Cluster.Backup.EncryptTo()}
 	if err := os.MkdirAll(place.Dir, 0o700); err != nil {
 		return err
 	}

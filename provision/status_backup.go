@@ -41,7 +41,10 @@ func (b *BackupStatus) addSnapshots(r *collector.Result, clusterID string) {
 	}
 	for i, h := range r.Hosts {
 		note(&b.OnHosts, h.Surroundings.Newest.Time, h.Surroundings.Newest.ClusterID)
-		if r.Evidence.Hosts[i].Settings.State != collector.Present {
+		for _, m := range h.Scheduled { // they are listed if the data is lost
+			note(&b.OnHosts, m.Time, m.ClusterID)
+		}
+		if read := r.Evidence.Hosts[i]; read.Settings.State != collector.Present && read.Scheduled.State != collector.Present {
 			b.Unread = append(b.Unread, h.Name)
 		}
 	}

@@ -117,10 +117,11 @@ func (r *reading) resolve(ctx context.Context) (Span, time.Time, error) {
 
 // explain corrects the error for a location without a backup if that has only lost its snapshots.
 func (r *reading) explain(err error) error {
-	if !errors.Is(err, errEmpty) || !slices.ContainsFunc(r.all, func(s *series) bool { return len(s.objects) > 0 }) {
+	hadData := func(s *series) bool { return len(s.objects) > 0 || s.head != nil && s.head.Index > 0 }
+	if !errors.Is(err, errEmpty) || !slices.ContainsFunc(r.all, hadData) {
 		return err
 	}
-	return hint.Add(errors.New("the backup has changes, but no snapshot to apply them to"), otherBackup)
+	return hint.Add(errors.New("the backup has lost its snapshots, so nothing can be restored from it"), otherBackup)
 }
 
 const otherBackup = "restore another backup; muster backup list shows them"

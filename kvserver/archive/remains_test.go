@@ -39,9 +39,9 @@ func TestSeriesWithoutSnapshotShowsItsCluster(t *testing.T) {
 		hasRevision bool
 		restore     string
 	}{
-		"the snapshot is deleted": {func(s *faultyStore) { s.removeAll("/snapshot-") }, true, "no snapshot to apply them to"},
-		"only the head is left":   {func(s *faultyStore) { s.removeAll("/snapshot-", "/log-") }, true, "there is no backup"},
-		"only changes are left":   {func(s *faultyStore) { s.removeAll("/snapshot-", "/head") }, false, "no snapshot to apply them to"},
+		"the snapshot is deleted": {func(s *faultyStore) { s.removeAll("/snapshot-") }, true, "has lost its snapshots"},
+		"only the head is left":   {func(s *faultyStore) { s.removeAll("/snapshot-", "/log-") }, true, "has lost its snapshots"},
+		"only changes are left":   {func(s *faultyStore) { s.removeAll("/snapshot-", "/head") }, false, "has lost its snapshots"},
 		"the snapshot is empty": {
 			func(s *faultyStore) { s.change(s.find("/snapshot-")[0].Key, func([]byte) []byte { return nil }) },
 			true, "no snapshot that can be read",

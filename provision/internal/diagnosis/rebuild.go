@@ -116,6 +116,9 @@ func (d *diagnosis) addRebuild(f Finding, decision Decision) {
 		if b != nil {
 			f.What += "; the continuous backup has no state that can be restored"
 		}
+		if rest := d.remains(nil); len(rest) > 0 && rest[0].Span.Revision > 0 {
+			f.What += fmt.Sprintf(", and had reached revision %d before it lost its snapshots", rest[0].Span.Revision)
+		}
 	}
 	if d.Workstation.NeedsKey {
 		f.Remedy += "; put the CA key into " + d.Workstation.PKIDir + " first; if it is lost, add the flag for a new CA: " + f.Next.String() + " --new-ca"

@@ -85,6 +85,7 @@ func (s *Restore) FindPresent(ctx context.Context) error {
 	}
 	seen := s.evidence(ctx)
 	known := seen.Ledger
+	s.warnOfRemains(seen) // on new hosts, the choice between a copy and a replacement is the only question
 	if err := s.decideCopy(ctx, seen); err != nil {
 		return err
 	}
@@ -149,6 +150,19 @@ func (s *Restore) position(seen *collector.Result) report.Position {
 	return at
 }
 
+// warnOfRemains reports later writes that only a backup without snapshots shows.
+func (s *Restore) warnOfRemains(seen *collector.Result) {
+	if !s.plan().LosesWrites {
+		return
+	}
+	at := s.position(seen)
+	for _, other := range diagnosis.Rebuild(seen.Observation, diagnosis.Request{Snapshot: &at}).Losses {
+		if other.Span.Remains {
+			s.Report(engine.Warning, "examine", "", other.Loss()+"; it has no snapshot, so they cannot be restored from there")
+		}
+	}
+}
+
 // compare adds the sources with writes that the snapshot lacks, and warns of those that were not read.
 func (s *Restore) compare(ctx context.Context, loss *Loss) {
 	if !s.plan().LosesWrites {
@@ -162,8 +176,6 @@ func (s *Restore) compare(ctx context.Context, loss *Loss) {
 	}
 	for _, other := range decision.Losses {
 		switch {
-		case other.Span.Remains:
-			s.Report(engine.Warning, "confirm", "", other.Loss()+"; they cannot be restored from there, because it has no snapshot")
 		case !slices.ContainsFunc(decision.Best, func(best diagnosis.Source) bool { return best.Name == other.Name }):
 		case other.Serves:
 			loss.Further = append(loss.Further, other.Loss())
