@@ -59,7 +59,8 @@ func checkCertificates(ctx context.Context, a *app, cluster *inventory.Cluster) 
 // isOnlyUnread reports whether each problem is a host or a member that does not answer.
 func isOnlyUnread(check *provision.CertificateCheck) bool {
 	isFault := func(f provision.Finding) bool { return f.Code != "not-read" && f.Code != "host-unreachable" }
-	return len(certificateProblems(check)) == len(check.Findings) && !slices.ContainsFunc(check.Findings, isFault)
+	isWrong := func(c provision.FoundCertificate) bool { return len(c.Problems) > 0 }
+	return !slices.ContainsFunc(check.Certificates, isWrong) && !slices.ContainsFunc(check.Findings, isFault)
 }
 
 // printCertificates prints a line for each certificate with its locations, and the problems

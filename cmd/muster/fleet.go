@@ -294,7 +294,7 @@ func statusVerdict(s provision.Status) string {
 	if s.Verdict != nil {
 		return s.Verdict.Text
 	}
-	return verdictOf(errors.New(s.Problem), "")
+	return verdictOf(errors.New(s.Problem))
 }
 
 // showPlan prints the plan before it is applied.

@@ -57,7 +57,7 @@ func (a *app) runRoutine(ctx context.Context, r routine) error {
 		return err
 	}
 	defer f.close()
-	results := make([]clusterResult, len(clusters))
+	results, reservations := make([]clusterResult, len(clusters)), make([]string, len(clusters))
 	each := f.Each
 	if r.sharesCertificates {
 		each = f.eachAfterItsMain
@@ -67,14 +67,16 @@ func (a *app) runRoutine(ctx context.Context, r routine) error {
 		one := f.appFor(c, &said)
 		err := r.run(ctx, one, c)
 		one.report(err)
-		result := said.result()
-		result.Verdict = one.reservation
-		results[slices.Index(clusters, c)] = result
+		i := slices.Index(clusters, c)
+		results[i], reservations[i] = said.result(), one.reservation
 		f.replay(c, &said)
 		return err
 	})
 	for i, c := range clusters {
-		results[i].Cluster, results[i].OK, results[i].Verdict = c.Name, failed[i] == nil, verdictOf(failed[i], results[i].Verdict)
+		results[i].Cluster, results[i].OK, results[i].Verdict = c.Name, failed[i] == nil, verdictOf(failed[i])
+		if failed[i] == nil && reservations[i] != "" {
+			results[i].Verdict += ", but " + reservations[i]
+		}
 	}
 	if r.flags.quiet {
 		results = slices.DeleteFunc(results, func(one clusterResult) bool { return one.OK && one.Result == nil })
@@ -108,11 +110,8 @@ func (f *fleet) eachAfterItsMain(
 	return failed
 }
 
-func verdictOf(err error, reservation string) string {
-	switch {
-	case err == nil && reservation != "":
-		return "ok, but " + reservation
-	case err == nil:
+func verdictOf(err error) string {
+	if err == nil {
 		return "ok"
 	}
 	first, _, _ := strings.Cut(errorText(err, true), "\n")

@@ -235,8 +235,8 @@ func (c *hostCertificates) served(ctx context.Context, h *engine.Host, in *pki.I
 	}
 	const fix = "; run muster status to see whether the member is running"
 	ports := rotation.LookAtServed(ctx, h, client)
-	if len(ports) > 0 && !slices.ContainsFunc(ports, func(s rotation.Served) bool { return s.Err == nil }) {
-		c.failed(h, diagnosis.NotRead, "no port of its member answers: "+ports[0].Err.Error()+fix)
+	if len(ports) > 1 && !slices.ContainsFunc(ports, func(s rotation.Served) bool { return s.Err == nil }) {
+		c.failed(h, diagnosis.NotRead, ports[len(ports)-1].Err.Error()+"; its other ports fail, too"+fix)
 		return
 	}
 	for _, s := range ports {

@@ -135,7 +135,7 @@ func WithBackup(ctx context.Context, s *Run, tools *Reader, place archive.Place,
 	return do(archive.Reader{Program: program, Place: place, Host: host{h}})
 }
 
-// newestScript prints the last log, the last snapshot and the head of each series in the directory $1.
+// newestScript prints the last log and the last snapshot of each series in the directory $1, and "head" if it has one.
 const newestScript = `for series in "$1"/*; do
 	for kind in snapshot log; do
 		last=
@@ -154,11 +154,12 @@ var objectTime = regexp.MustCompile(`(?m)-(?:(\d+)(?:\.db)?\.zst|(\w+)-r\d+-\d+B
 // The error can be ErrEmpty.
 func Newest(ctx context.Context, r *engine.Run, dir string) (best *engine.Host, err error) {
 	var newest time.Time
+	var withHead *engine.Host
 	for _, h := range r.Only(func(h *engine.Host) bool { return h.Remote != nil }) {
 		result, failed := h.Remote.Run(ctx, remote.Command{Label: "look for the continuous backup", Script: newestScript, Args: []string{dir}})
 		err = cmp.Or(err, failed)
-		if best == nil && slices.Contains(strings.Fields(result.Stdout), "head") { // it still shows that the cluster has existed
-			best = h
+		if slices.Contains(strings.Fields(result.Stdout), "head") {
+			withHead = h
 		}
 		for _, m := range objectTime.FindAllStringSubmatch(result.Stdout, -1) {
 			at, _ := time.Parse("20060102T150405Z", m[2]) // it is zero for the other kind
@@ -169,6 +170,10 @@ func Newest(ctx context.Context, r *engine.Run, dir string) (best *engine.Host, 
 				best, newest = h, at
 			}
 		}
+	}
+	// A lone head still shows that the cluster has existed. It must not hide a failed read of the host that has the objects.
+	if best == nil && err == nil {
+		best = withHead
 	}
 	if best == nil {
 		return nil, cmp.Or(err, ErrEmpty)

@@ -64,7 +64,8 @@ func TestCheckCertificates(t *testing.T) {
 		"host controller-1 /etc/muster/pki/peer.crt: its key is missing",
 		"host controller-1 /etc/muster/pki/ca.crt: contains no certificate",
 		"served controller-1 hosts/controller-1/server.crt: it differs from the installed certificate",
-		"controller-2: no port of its member answers: TLS handshake with ",
+		"controller-2: TLS handshake with " + l.cluster.Hosts[2].PeerURL(),
+		"; its other ports fail, too",
 		"; run muster status to see whether the member is running",
 		"workstation  apiserver-etcd-client.crt: its key is missing",
 	} {

@@ -210,6 +210,9 @@ func TestApplyKnowsThatTheClusterExisted(t *testing.T) {
 	l.hosts[0] = l.newMachine("controller-0", "new")
 	l.load("")
 	l.mustRefuseAnEmptyCluster("this workstation saw cluster test")
+	if unread := l.status().Backups.Unread; len(unread) > 0 {
+		t.Errorf("status has listed the snapshots on the new host, and calls these unknown: %q", unread)
+	}
 
 	l.forget()
 	store := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) }))
