@@ -37,7 +37,7 @@ KUBERNETES ?= .cache/kubernetes-1.34.3
 	micromamba create -y -p $(abspath $@) --override-channels -c conda-forge kubernetes-server=$* kubernetes-client=$*
 
 # The last release. lint compares the Go API with it, and test-upgrade starts from it.
-RELEASED := f15413627603787258cda4d561bc1070ee83d53a
+RELEASED := 6a657f5514182d9b7127f1f2a97c8f40cd17bcd1
 RELEASED_PROGRAMS ?= .cache/released-$(RELEASED)
 .cache/released-%:
 	rm -rf $@.source && mkdir -p $@.source

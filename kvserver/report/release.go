@@ -9,7 +9,7 @@ import (
 
 // stamp is the one place that has the version. muster finds it in the file of a musterd that it
 // cannot run, and the Makefile reads it from this line.
-const stamp = "muster release <0.11.0>"
+const stamp = "muster release <0.12.0>"
 
 // BuildInfo is the metric whose label "version" is the release of a member.
 const BuildInfo = "muster_build_info"

@@ -24,7 +24,7 @@ import (
 )
 
 // The last release, from which members are upgraded and to which they go back.
-const lastVersion, lastCommit = "0.10.0", "f15413627603787258cda4d561bc1070ee83d53a"
+const lastVersion, lastCommit = "0.11.0", "6a657f5514182d9b7127f1f2a97c8f40cd17bcd1"
 
 // TestNoReleaseIsLeftOut fails after the version was raised, until all places know the last release.
 func TestNoReleaseIsLeftOut(t *testing.T) {

@@ -50,11 +50,12 @@ func mustBeWhole(t *testing.T, file string, value any) {
 
 // Each archive is from testdata/write, with the release that has brought a format.
 func TestWhatReleasesHaveStored(t *testing.T) {
-	for commit, has := range map[string]struct{ ledger, export bool }{
+	for commit, has := range map[string]struct{ ledger, export, operations bool }{
 		"537527d": {},
 		"7ce39c2": {ledger: true},
 		"573354a": {ledger: true, export: true},
 		"f154136": {ledger: true, export: true},
+		"6a657f5": {ledger: true, export: true, operations: true},
 	} {
 		t.Run(commit, func(t *testing.T) {
 			dir := t.TempDir()
@@ -74,6 +75,10 @@ func TestWhatReleasesHaveStored(t *testing.T) {
 				ledger, err := workstation.ReadLedger(cluster)
 				must(t, err)
 				mustBeWhole(t, workstation.LedgerPath(cluster), ledger)
+			}
+
+			if has.operations {
+				mustReadOperations(t, filepath.Join(dir, "operations.jsonl"))
 			}
 
 			store := pki.Open(cluster.PKI.Dir, pki.Keys{IdentityFile: filepath.Join(dir, "identity")})
@@ -103,4 +108,23 @@ func mustSignAsBefore(t *testing.T, store *pki.Store, spec pki.Spec, caSum strin
 	pair, err := tls.X509KeyPair(client.Cert, client.Key)
 	must(t, err)
 	must(t, pair.Leaf.CheckSignatureFrom(ca))
+}
+
+// mustReadOperations reads each record whole.
+func mustReadOperations(t *testing.T, file string) {
+	t.Helper()
+	text, err := os.ReadFile(file)
+	must(t, err)
+	var records []actual.Operation
+	for line := range bytes.Lines(text) {
+		var record actual.Operation
+		decoder := json.NewDecoder(bytes.NewReader(line))
+		decoder.DisallowUnknownFields()
+		must(t, decoder.Decode(&record))
+		records = append(records, record)
+	}
+	last := actual.LastOperations(records)
+	if len(last) == 0 || last[0].Command != "apply" || last[0].Result != "ok" {
+		t.Errorf("the operations are %+v", last)
+	}
 }
