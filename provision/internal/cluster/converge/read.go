@@ -60,9 +60,11 @@ func (s *State) ReadCluster(ctx context.Context, o ReadOptions) *collector.Resul
 	for _, h := range s.Hosts {
 		h.MarkRecord(owner.Record(collector.TargetHost(h)))
 	}
-	if o.Fitness && s.BackupBelongsToOriginal() { // a copy lacks the files for the continuous backup
+	// The wanted state depends on the facts: on an adoption, a copy, the etcd in a pod. Without this, status would report
+	// drift that plan does not see. Later readings of the same facts keep what a restore has changed in the wanted state.
+	if newFacts := s.Readings == nil || !o.HasFacts; newFacts {
 		if err := s.UpdateWant(); err != nil {
-			s.Log.Debug("determine the files of a copy", "error", err)
+			s.Log.Debug("determine the wanted state", "error", err)
 		}
 	}
 	cluster := collector.TargetOf(s.Run)

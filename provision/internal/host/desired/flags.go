@@ -14,13 +14,12 @@ type renamedFlag struct{ now, before templates.Argument }
 
 const gatesFlag, corruptionGate = "feature-gates", "InitialCorruptCheck"
 
-var corruptionCheck = renamedFlag{
+// renamedFlags are those that kubeadm sets, and only a pod gets them. etcd's check at the start has no majority rule,
+// so one corrupt member keeps the healthy ones from starting.
+var renamedFlags = []renamedFlag{{
 	templates.Argument{Flag: gatesFlag, Value: corruptionGate + "=true"},
 	templates.Argument{Flag: "experimental-initial-corrupt-check", Value: "true"},
-}
-
-// renamedFlags are those that kubeadm sets.
-var renamedFlags = []renamedFlag{corruptionCheck, {
+}, {
 	templates.Argument{Flag: "watch-progress-notify-interval", Value: "5s"},
 	templates.Argument{Flag: "experimental-watch-progress-notify-interval", Value: "5s"},
 }}
@@ -39,11 +38,11 @@ func withCompaction(h inventory.Host, adopted bool) inventory.Host {
 	return h
 }
 
-// withDefaults returns the flags of the inventory, and those of some defaults on which it is silent.
-func withDefaults(h inventory.Host, experimental bool, defaults ...renamedFlag) map[string]string {
+// withKubeadmFlags returns the flags of the inventory, and those of kubeadm on which it is silent.
+func withKubeadmFlags(h inventory.Host, experimental bool) map[string]string {
 	flags := map[string]string{}
 	maps.Copy(flags, h.Server.Flags)
-	for _, f := range defaults {
+	for _, f := range renamedFlags {
 		value, hasNew := flags[f.now.Flag]
 		_, hasOld := flags[f.before.Flag]
 		switch {

@@ -185,7 +185,7 @@ func externalFor(
 		Environment: at.paths.Environment,
 		DataDir:     h.Server.DataDir,
 		Guard:       guard,
-		Args:        arguments(cluster, h, bootstrap, at.pki, known.hasExperimentalFlags(h)),
+		Args:        arguments(cluster, h, bootstrap, at.pki),
 		Variables:   archiveVariables(cluster),
 		Writes:      archiveDirectories(cluster),
 		Resources:   resourcesOf(h),
@@ -284,17 +284,13 @@ func serverFiles(cluster *inventory.Cluster, files []File) []string {
 // arguments returns the server's command line. What muster decides comes
 // first, in the order of etcd's documentation; the inventory's own flags
 // follow by name.
-func arguments(cluster *inventory.Cluster, h inventory.Host, bootstrap Bootstrap, pkiDir string, experimental bool) []templates.Argument {
+func arguments(cluster *inventory.Cluster, h inventory.Host, bootstrap Bootstrap, pkiDir string) []templates.Argument {
 	args := ownArguments(h, pkiDir, []templates.Argument{
 		{Flag: "initial-cluster", Value: bootstrap.InitialCluster},
 		{Flag: "initial-cluster-token", Value: cluster.Token},
 		{Flag: "initial-cluster-state", Value: bootstrap.State},
 	})
-	flags := h.Server.Flags
-	if h.Server.Binary != "" { // musterd compares its data all the time
-		flags = withDefaults(h, experimental, corruptionCheck)
-	}
-	return slices.Concat(args, archiveArguments(cluster, pkiDir), flagArguments(flags))
+	return slices.Concat(args, archiveArguments(cluster, pkiDir), flagArguments(h.Server.Flags))
 }
 
 // ownArguments are those that muster decides. The founding ones are told apart,

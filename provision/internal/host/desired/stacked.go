@@ -118,6 +118,6 @@ func podArguments(cluster *inventory.Cluster, h inventory.Host, bootstrap Bootst
 		founding = append(founding, templates.Argument{Flag: "initial-cluster-token", Value: cluster.Token})
 	}
 	flags := map[string]string{"snapshot-count": "10000"}
-	maps.Copy(flags, withDefaults(h, experimental, renamedFlags...))
+	maps.Copy(flags, withKubeadmFlags(h, experimental))
 	return slices.Concat(ownArguments(h, stackedPKI, founding), archiveArguments(cluster, stackedPKI), flagArguments(flags))
 }

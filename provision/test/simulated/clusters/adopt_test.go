@@ -137,6 +137,7 @@ func (a *adoptionLab) mustAdopt() *provision.AdoptReport {
 	if !report.Status.Healthy || len(report.Status.Members) != len(a.hosts) {
 		a.t.Fatalf("status afterwards: %+v", report.Status)
 	}
+	a.mustHaveNoDrift()
 	return report
 }
 

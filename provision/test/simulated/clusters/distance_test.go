@@ -82,6 +82,7 @@ func TestTraffic(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 3)
 	l.injectAll(far)
+	l.countsTraffic = true
 	var polls pollCounter
 	l.opts.SSH.Log = slog.New(slog.NewTextHandler(&polls, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	check := func(command string, sessions, forwards, kbToHosts, kbFromHosts int64) {

@@ -20,6 +20,7 @@ import (
 
 	"muster/provision"
 	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/inventory"
 	"muster/provision/remote"
@@ -44,6 +45,8 @@ type lab struct {
 	cluster *inventory.Cluster
 	events  *recorder
 	opts    provision.Options
+	// countsTraffic keeps apply from reading the cluster once more.
+	countsTraffic bool
 }
 
 // newLab starts n simulated hosts. What adjust changes in a host's options
@@ -172,7 +175,27 @@ func (l *lab) apply() (*provision.Report, error) {
 	begun := time.Now()
 	report, err := provision.Apply(l.context(), l.cluster, l.opts)
 	l.t.Logf("apply took %v: %v", time.Since(begun).Round(time.Millisecond), err)
+	if err == nil && !l.countsTraffic {
+		l.mustHaveNoDrift()
+	}
 	return report, err
+}
+
+// mustHaveNoDrift reads the cluster as status does. It leaves out the end of status, whose notes in the state file and on
+// the hosts would stand in for those that the operation under test has to make.
+func (l *lab) mustHaveNoDrift() {
+	l.t.Helper()
+	s, ctx := l.state("status"), l.context()
+	defer s.Close()
+	s.Reporter = &recorder{t: l.t}
+	unreachable := make([]error, len(s.Hosts))
+	for i, h := range s.Hosts {
+		unreachable[i] = engine.Connect(ctx, h)
+	}
+	seen := s.ReadCluster(ctx, converge.ReadOptions{Unreachable: unreachable, SkipDataSources: true})
+	if drift := seen.Findings.With(diagnosis.SettingsDiffer, diagnosis.InstallationDiffers); len(drift) > 0 {
+		l.t.Errorf("status reports drift after a successful run: %+v", drift)
+	}
 }
 
 // mustApply applies and demands a verified cluster.

@@ -96,6 +96,9 @@ func main() {
 		if arg == "--experimental-initial-corrupt-check=true" && version.Version < "3.6" {
 			os.Args[i] = "--feature-gates=InitialCorruptCheck=true"
 		}
+		if arg == "--experimental-watch-progress-notify-interval=5s" && version.Version < "3.6" {
+			os.Args[i] = "--watch-progress-notify-interval=5s"
+		}
 	}
 	panic(syscall.Exec(etcd, os.Args, append(os.Environ(), "` + strings.ReplaceAll(Thrifty, " ", `", "`) + `")))
 }
