@@ -25,6 +25,8 @@ type Port struct {
 	Networked bool
 	// Echoes reports a stand-in, which sends Name in one line, and then all that it receives. Serves reports a member.
 	Echoes, Serves bool
+	// Present is set for a running member that is to get Address. Its own host reaches it there now.
+	Present string
 	// Listens reports that the port is known to be open, although its own host may be refused, too.
 	Listens bool
 	// OfClient leaves the source address to the kernel, as a kube-apiserver does.
@@ -58,7 +60,7 @@ func (p *Prober) TryPath(ctx context.Context, to Port) (*diagnosis.Path, error) 
 }
 
 func (p *Prober) faultOf(ctx context.Context, to Port) (_ diagnosis.PathFault, detail string, _ error) {
-	try := pathprobe.Try{Address: to.Address, Handshake: to.Serves && p.Host != to.Host}
+	try := pathprobe.Try{Address: to.Address, Handshake: to.Present != "" || to.Serves && p.Host != to.Host}
 	if to.Echoes {
 		try.StandIn = to.Name
 	}
@@ -82,6 +84,10 @@ func (p *Prober) faultOf(ctx context.Context, to Port) (_ diagnosis.PathFault, d
 			result.Error += fmt.Sprintf("; the name is %s there", result.Found[0].Unmap())
 		}
 		return faultOfOutcome[result.Outcome], result.Error, nil
+	}
+	if to.Present != "" && result.Certificate != nil {
+		// The new address may lead elsewhere from the host of the member, too, or not be open there before the restart.
+		try.Address = to.Present
 	}
 	fault, detail := compareWithOwnHost(ctx, try, result, to.Host)
 	return fault, detail, nil

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -35,6 +36,8 @@ type route struct {
 	from, to *machine
 	port     string // "peer" or "client"
 	address  string
+	// present is as in collector.Port.
+	present string
 	// needed is false for the client port between members, which work without it.
 	needed bool
 	// ofClient reports the route of a kube-apiserver.
@@ -120,6 +123,9 @@ func (r *route) try(ctx context.Context) {
 		return
 	}
 	closed, err := r.tryAt(ctx, r.address)
+	if closed != nil && r.from == r.to && !r.ofClient && closed.Fault != diagnosis.WrongMachine {
+		return // a member does not connect to itself; only muster asks it at that address
+	}
 	if closed != nil {
 		r.cause, r.fix = closed.Cause(), closed.Fix()
 		r.unnamed = slices.Contains([]diagnosis.PathFault{diagnosis.NoSuchName, diagnosis.NoNameServer, diagnosis.NameForLoopback}, closed.Fault)
@@ -137,6 +143,7 @@ func (r *route) tryAt(ctx context.Context, address string) (*diagnosis.Path, err
 	}
 	closed, err := m.prober.TryPath(ctx, collector.Port{
 		Name: to.Name, Address: address, Host: to.Remote, Networked: len(to.Facts.Network.Addresses) > 0, Echoes: to.echoes, Serves: serves, OfClient: r.ofClient,
+		Present: r.present,
 		SlowLookup: func(took time.Duration) {
 			m.warn(fmt.Sprintf("the lookup of a member's name takes %v, which delays each new connection; remove name servers that do not answer from /etc/resolv.conf", took.Round(time.Second)))
 		},
@@ -159,19 +166,36 @@ func (p Paths) routes(members []*machine) (routes []*route) {
 	for _, to := range members {
 		peer, client := addressOf(to.Want.Member.PeerURL), addressOf(to.Want.Member.ClientURL)
 		others := slices.DeleteFunc(slices.Clone(members), func(m *machine) bool { return m == to || (!p.IsNew(m.Host) && !p.IsNew(to.Host)) })
+		peerNow, clientNow := to.presentAddress(to.Serving.PeerURL, peer), to.presentAddress(to.Serving.ClientURL, client)
 		for _, from := range others {
-			routes = append(routes, &route{from: from, to: to, port: "peer", address: peer, needed: true})
+			routes = append(routes, &route{from: from, to: to, port: "peer", address: peer, present: peerNow, needed: true})
 		}
 		for _, from := range others {
-			routes = append(routes, &route{from: from, to: to, port: "client", address: client})
+			routes = append(routes, &route{from: from, to: to, port: "client", address: client, present: clientNow})
+		}
+		if clientNow != "" {
+			routes = append(routes, &route{from: to, to: to, port: "client", address: client, present: clientNow, needed: true})
 		}
 		for _, from := range callers {
 			if p.IsNew(to.Host) {
-				routes = append(routes, &route{from: from, to: to, port: "client", address: client, needed: true, ofClient: true})
+				routes = append(routes, &route{from: from, to: to, port: "client", address: client, present: clientNow, needed: true, ofClient: true})
 			}
 		}
 	}
 	return routes
+}
+
+// presentAddress returns where the host reaches its running member, if that is to move from a URL to another address.
+func (m *machine) presentAddress(serving, wanted string) string {
+	present := addressOf(serving)
+	if !m.Facts.Unit.Running() || present == wanted {
+		return ""
+	}
+	name, port, err := net.SplitHostPort(present)
+	if err == nil && net.ParseIP(name) == nil { // a member with a name listens on all addresses, and that name may be the wrong one
+		return net.JoinHostPort("localhost", port)
+	}
+	return present
 }
 
 // report names each fix once for each port, with the cause that the first machine has seen.

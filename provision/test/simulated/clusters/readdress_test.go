@@ -3,6 +3,10 @@ package clusters
 import (
 	"context"
 	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -164,4 +168,27 @@ func TestAnAddressWithoutACertificateIsNoMemberOfAnAPIServer(t *testing.T) {
 	}
 	stops(urls()...)
 	stops(urls()...) // the member list no longer has the former address of the first member
+}
+
+// The member does not listen at its new address yet, and all hosts, its own too, reach another machine there.
+func TestMoveToAnAddressOfAnotherMachine(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 2)
+	l.moveToNetwork(77)
+	l.mustApply()
+	before := l.processes()
+	l.moveToNetwork(78)
+	other := httptest.NewUnstartedServer(nil)
+	l.must(other.Listener.Close())
+	var err error
+	other.Listener, err = net.Listen("tcp", fmt.Sprintf("%s:%d", onNetwork(78, 1), l.hosts[1].Ports().Peer))
+	l.must(err)
+	other.Config.ErrorLog = log.New(io.Discard, "", 0)
+	other.StartTLS()
+	l.mustFail("the peer port of controller-1 cannot be reached from controller-0: another machine answers at")
+	if !slices.Equal(before, l.processes()) {
+		t.Error("a member was restarted")
+	}
+	other.Close()
+	l.mustApply()
 }
