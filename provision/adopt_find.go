@@ -29,6 +29,15 @@ type FoundEtcd struct {
 	Left map[string]string
 }
 
+// SetQuota gives all members a quota in bytes, in place of that of the old etcd.
+func (f *FoundEtcd) SetQuota(bytes int64) {
+	f.Inventory.Quota = serverflag.QuotaText(bytes)
+	delete(f.Inventory.Server.Flags, serverflag.QuotaFlag)
+	for _, h := range f.Inventory.Hosts {
+		delete(h.Server.Flags, serverflag.QuotaFlag)
+	}
+}
+
 // FindEtcd looks for an etcd on the hosts of a cluster, of which only how they
 // are reached is used, and reads. With a server the inventory leaves the cluster
 // as etcd, run by that program with the data where it is; without, it moves it to

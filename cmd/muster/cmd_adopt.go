@@ -200,21 +200,12 @@ func (a *app) inspectEtcd(ctx context.Context, flags adoptFlags, args []string) 
 	if err != nil {
 		return a.explain(err)
 	}
-	text, err := inventories.Adopted(etcd)
+	text, cluster, takeover, err := a.checkFound(ctx, flags, how, etcd, file)
 	if err != nil {
 		return err
 	}
-	cluster, warnings, err := inventory.Load(file, bytes.NewReader(text), inventory.CanPrompt())
-	if err != nil {
-		return fmt.Errorf("create an inventory of the etcd that was found: %w", err)
-	}
-	printWarnings(a.err, warnings)
 	if flags.rehearse {
 		return a.rehearse(ctx, flags, how, cluster)
-	}
-	takeover, err := provision.CheckAdoptionWith(ctx, cluster, a.options(ctx, flags.operationFlags, quiet), how)
-	if err != nil {
-		return a.explain(err)
 	}
 	event := foundEvent{Time: time.Now(), Kind: "found", Found: *takeover, Left: etcd.Left}
 	if err := a.print.Notice(event, output.Textf("%s%s%s%s", oldMembersText(*takeover), leftText(takeover.Dropped),
@@ -230,6 +221,30 @@ func (a *app) inspectEtcd(ctx context.Context, flags adoptFlags, args []string) 
 	}
 	fmt.Fprintf(a.err, "wrote %s; no host was changed\nnext: %s\n", file, flags.secondStep(file, takeover))
 	return nil
+}
+
+// checkFound returns the inventory of an etcd that was found, with a quota that fits its data.
+func (a *app) checkFound(
+	ctx context.Context, flags adoptFlags, how provision.AdoptOptions, etcd *provision.FoundEtcd, file string,
+) (text []byte, cluster *inventory.Cluster, takeover *provision.Takeover, err error) {
+	if text, err = inventories.Adopted(etcd); err != nil {
+		return nil, nil, nil, err
+	}
+	cluster, warnings, err := inventory.Load(file, bytes.NewReader(text), inventory.CanPrompt())
+	if err != nil {
+		return nil, nil, nil, fmt.Errorf("create an inventory of the etcd that was found: %w", err)
+	}
+	takeover, err = provision.CheckAdoptionWith(ctx, cluster, a.options(ctx, flags.operationFlags, &plainReporter{out: io.Discard}), how)
+	if refused, ok := errors.AsType[*provision.PreflightError](err); ok && refused.Quota > 0 && etcd.Inventory.Quota == "" {
+		etcd.SetQuota(refused.Quota)
+		fmt.Fprintf(a.err, "note: the inventory gets quota: %s, because %s\n", etcd.Inventory.Quota, refused.Problems[0].Text)
+		return a.checkFound(ctx, flags, how, etcd, file)
+	}
+	printWarnings(a.err, warnings)
+	if err != nil {
+		return nil, nil, nil, a.explain(err)
+	}
+	return text, cluster, takeover, nil
 }
 
 // foundEvent is the JSON output of adopt with hosts.

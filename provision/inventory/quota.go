@@ -7,10 +7,12 @@ import (
 	"strings"
 
 	"github.com/dustin/go-humanize"
+
+	"muster/provision/inventory/serverflag"
 )
 
 const (
-	quotaFlag = "quota-backend-bytes"
+	quotaFlag = serverflag.QuotaFlag
 	// minQuota catches a number without its unit.
 	minQuota = 1 << 20
 )

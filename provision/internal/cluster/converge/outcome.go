@@ -17,6 +17,8 @@ type NewData struct {
 	// Size is that of the file. InUse reads it for the bytes that count for the quota of an etcd, or else of a musterd.
 	Size  int64
 	InUse func(ctx context.Context, ofEtcd bool) (int64, error)
+	// Serves is set for the data of a running cluster, whose clients must not be worse off afterwards.
+	Serves bool
 }
 
 // CheckOutcome judges the cluster that apply, a move or a restore will produce, and refuses before the first change.
@@ -29,5 +31,12 @@ func (s *State) CheckOutcome(ctx context.Context, data NewData) error {
 	s.surveyor().checkJoining(ctx, found)
 	s.surveyor().checkRestoredQuota(ctx, found, data)
 	s.surveyor().checkWayBack(ctx, found, data)
+	return cmp.Or(ctx.Err(), found.OrNil())
+}
+
+// CheckQuota is the part of CheckOutcome that needs no program.
+func (s *State) CheckQuota(ctx context.Context, data NewData) error {
+	found := &preflight.Error{}
+	s.surveyor().checkRestoredQuota(ctx, found, data)
 	return cmp.Or(ctx.Err(), found.OrNil())
 }

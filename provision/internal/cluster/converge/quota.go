@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math/bits"
-	"strings"
 
 	"github.com/dustin/go-humanize"
 
@@ -43,15 +42,16 @@ func (s surveyor) checkJoiningQuota(found *preflight.Error, h *engine.Host, runn
 	}
 }
 
+// MostGrowth is how many times the size of a snapshot a musterd can count: it keeps a key three times, and a snapshot has it once.
+const MostGrowth = 4
+
 // checkRestoredQuota refuses a snapshot with which the restored cluster would refuse writes.
 func (s surveyor) checkRestoredQuota(ctx context.Context, found *preflight.Error, data NewData) {
-	// musterd keeps a key three times, and a snapshot has it once. So a small file needs no second reading.
-	const mostGrowth = 4
 	measured := map[bool]int64{}
 	for _, h := range data.Hosts {
 		quota, isEtcd := serverflag.Quota(h.Server.Flags), s.etcds[h.Name] != nil
-		if scratch.FitsQuota(mostGrowth*data.Size, quota) || isEtcd && scratch.FitsQuota(data.Size, quota) {
-			continue
+		if data.fits(MostGrowth*data.Size, quota) || isEtcd && data.fits(data.Size, quota) {
+			continue // a small file needs no second reading
 		}
 		size, known := measured[isEtcd]
 		if !known {
@@ -62,18 +62,31 @@ func (s surveyor) checkRestoredQuota(ctx context.Context, found *preflight.Error
 			}
 			measured[isEtcd] = size
 		}
-		if !scratch.FitsQuota(size, quota) {
-			refuseQuota(found, h, "the restored database would have", size)
+		if !data.fits(size, quota) {
+			subject := "the restored database would have"
+			if data.Serves {
+				subject = "the database would have"
+			}
+			refuseQuota(found, h, subject, size)
 		}
 	}
 }
 
+// fits leaves a running cluster a fifth of the quota if its database grows: musterd limits the growth of a resource from 90 % on.
+func (d NewData) fits(size, quota int64) bool {
+	if d.Serves && size > d.Size {
+		size += size / 4
+	}
+	return scratch.FitsQuota(size, quota)
+}
+
 func refuseQuota(found *preflight.Error, h *engine.Host, subject string, size int64) {
 	quota := serverflag.Quota(h.Server.Flags)
-	larger := uint64(1) << max(20, bits.Len64(uint64(size+size/2))) // with room for the pages that the first writes copy
+	larger := int64(1) << max(20, bits.Len64(uint64(size+size/2))) // with room for the pages that the first writes copy
+	found.Quota = max(found.Quota, larger)
 	found.Add(h.Name,
 		fmt.Sprintf("%s %s, so the cluster would refuse writes with a quota of %s",
 			subject, humanize.IBytes(uint64(size)), humanize.IBytes(uint64(quota))),
 		fmt.Sprintf("set quota: %s in the inventory (it has no effect beside the flag quota-backend-bytes), and run the same command again",
-			strings.NewReplacer(".0", "", " ", "").Replace(humanize.IBytes(larger))))
+			serverflag.QuotaText(larger)))
 }

@@ -74,7 +74,10 @@ func (a *Adoption) Examine(ctx context.Context) error {
 			return err
 		}
 	}
-	return a.Refuse(problems)
+	if err := a.Refuse(problems); err != nil || a.oldCluster().begun() {
+		return err
+	}
+	return a.CheckQuota(ctx, a.examination().newData())
 }
 
 // checkHost makes checks on hosts that have an etcd, or a record of one.

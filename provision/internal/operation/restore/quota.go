@@ -26,7 +26,7 @@ func (s *Restore) inUse(ctx context.Context, ofEtcd bool) (int64, error) {
 	case ofEtcd:
 		return defragmentedSize(s.File)
 	}
-	return musterdSize(s.File, compacted)
+	return MusterdSize(s.File, compacted)
 }
 
 // viewChecked reads a snapshot that snapshot.Check has accepted.
@@ -39,8 +39,8 @@ func viewChecked(path string, read func(*bbolt.Tx) error) error {
 	return db.View(read)
 }
 
-// musterdSize is what musterd prepare --in-use prints on a host.
-func musterdSize(path string, compacted int64) (int64, error) {
+// MusterdSize is what musterd prepare --in-use prints on a host.
+func MusterdSize(path string, compacted int64) (int64, error) {
 	own, err := snapshot.CompactedRevision(path)
 	if err != nil {
 		return 0, err

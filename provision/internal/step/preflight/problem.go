@@ -26,6 +26,8 @@ type Error struct {
 	InternalAddresses map[string]string
 	// Interfaces names, by host, the interface of such an address. It has only those that have worked from all other hosts.
 	Interfaces map[string]string
+	// Quota is one that fits the data, in bytes, if that of the inventory is among the problems.
+	Quota int64
 }
 
 func (e *Error) Error() string {

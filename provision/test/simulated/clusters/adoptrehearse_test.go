@@ -1,6 +1,7 @@
 package clusters
 
 import (
+	"fmt"
 	"io/fs"
 	"maps"
 	"os"
@@ -9,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"muster/kvserver/test/support/etcd34"
 	"muster/provision"
@@ -63,4 +66,30 @@ func TestRehearsalChangesNothing(t *testing.T) {
 			}
 		})
 	}
+}
+
+// musterd counts long keys with small values more than twice as high as etcd.
+func TestAdoptionNeedsAQuotaForMusterd(t *testing.T) {
+	t.Parallel()
+	a := newAdoption(t, oldetcd.Etcdadm, 1, func(c *installers.Cluster) { c.Flags = map[string]string{"quota-backend-bytes": "4194304"} })
+	for i := range 120 {
+		var puts []clientv3.Op
+		for j := range 100 {
+			puts = append(puts, clientv3.OpPut(fmt.Sprintf("/services/%s/%06d/%03d", strings.Repeat("7f3c9a1e-", 11), i, j), "v"))
+		}
+		_, err := a.clients[0].Txn(a.context()).Then(puts...).Commit()
+		a.must(err)
+	}
+	a.load("quota: 4MiB\n")
+	_, err := provision.RehearseAdoption(a.context(), a.cluster, a.opts, nil)
+	a.mustSay(err, "would refuse writes with a quota of 4.0 MiB")
+	_, err = a.adopt(provision.AdoptOptions{})
+	a.mustSay(err, "would refuse writes with a quota of 4.0 MiB", "set quota: 8MiB")
+	if changes := a.events.texts(engine.Changed); len(changes) > 0 {
+		t.Errorf("the refusal came after %q", changes)
+	}
+	a.load("quota: 8MiB\n")
+	a.mustAdopt()
+	_, err = a.clients[0].Put(a.context(), "after", "1")
+	a.must(err)
 }
