@@ -67,10 +67,10 @@ func resetSteps(o ResetOptions, last *lastSave) []engine.Step {
 	}, look...)
 	steps = append(steps,
 		engine.Once("preflight", r.Preflight),
-		engine.Once("look", r.Look),
 		engine.Once("survey", func(ctx context.Context) error {
 			return errors.Join(r.AskMembers(ctx), spareAPIServers(ctx, r))
 		}),
+		engine.Once("look", r.Look),
 		engine.Once("permit", r.PermitReset),
 		engine.Once("confirm", r.Confirm(o.Confirm)),
 	)

@@ -29,12 +29,14 @@ every host of the inventory. It asks for confirmation; -o wide lists the files.
 The data of the members stays on the hosts, and apply can start the cluster from
 it again. With --data, reset stops the members, saves a snapshot with all their writes,
 and deletes the data, with the copies that operations have left. If it cannot save the
-snapshot, it deletes nothing. A copy from a drill needs no snapshot.
+snapshot, it deletes nothing. A copy that no client has written to needs no snapshot.
 
 reset refuses to take the quorum from a cluster that has members on other hosts.
 Take single hosts out with muster remove.
 
-Scheduled snapshots stay: reset names them, and the command that deletes them.
+With --data, reset deletes the scheduled snapshots of a copy, and those on the former
+hosts of a cluster that continues elsewhere. Otherwise they stay: reset names them,
+and the command that deletes them.
 The CA and the certificates on this workstation are always kept.`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.reset(cmd.Context(), flags, data) },

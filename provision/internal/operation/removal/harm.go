@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
@@ -53,9 +55,44 @@ func HasStoredData(h *engine.Host) bool {
 
 // MayHaveOnlyCopy reports whether the hosts may have writes that are nowhere else.
 func (r *Removal) MayHaveOnlyCopy() bool {
+	inMemory := slices.ContainsFunc(r.Hosts, func(h *engine.Host) bool { return h.Facts.MemberRuns() && h.Facts.Record.ClusterID != "" })
+	// A restore on other hosts may lack writes that these have. A move keeps the ID, and every write.
+	known := collector.ReadLedger(r.Cluster).Value.ClusterID
+	sameCluster := !slices.ContainsFunc(r.Hosts, func(h *engine.Host) bool { return HasStoredData(h) && h.Facts.Record.ClusterID != known })
+	elsewhere := r.outlivedByQuorum() || r.hasMoved() && sameCluster
+	return !r.isDrill && !elsewhere && (inMemory || slices.ContainsFunc(r.Hosts, HasStoredData))
+}
+
+// lacksOwnWrites reports whether no client has written a key since the restore. It is false if that is unknown.
+// The revision does not tell: muster's own test key raises it, and so do the leases of the backup when they expire.
+func (r *Removal) lacksOwnWrites(ctx context.Context) bool {
+	serving := r.Only(func(h *engine.Host) bool { return r.Roster.Views[h.Name].Leader != 0 })
+	c, err := r.Members.NewClients()
+	if len(serving) == 0 || err != nil {
+		return false
+	}
+	defer c.Close()
+	client, err := c.ClientOf(serving[0])
+	if err != nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.Members.Ready.Timeout)
+	defer cancel()
+	written, err := client.Get(ctx, "\x00", clientv3.WithFromKey(), clientv3.WithKeysOnly(), clientv3.WithLimit(1),
+		clientv3.WithMinModRev(serving[0].Facts.Record.Began+1))
+	return err == nil && len(written.Kvs) == 0
+}
+
+// outlivedByQuorum reports whether a quorum works on other hosts, or has removed these members.
+func (r *Removal) outlivedByQuorum() bool {
 	o := r.outlook(nil)
 	goesOn := o.Working > (o.Voters+o.Others)/2
 	haveLeft := len(r.voters) == 0 && r.Outlived()
-	inMemory := slices.ContainsFunc(r.Hosts, func(h *engine.Host) bool { return h.Facts.MemberRuns() && h.Facts.Record.ClusterID != "" })
-	return !r.Copy.Is && !goesOn && !haveLeft && (inMemory || slices.ContainsFunc(r.Hosts, HasStoredData))
+	return goesOn || haveLeft
+}
+
+// hasMoved asks the state file: an etcd does not record its removal, and no member learns of a restore on other hosts.
+func (r *Removal) hasMoved() bool {
+	known := collector.Remembered(r.Cluster).Value
+	return known.Listed == 0 && known.Unlisted > 0 && !r.outlook(nil).Serves
 }

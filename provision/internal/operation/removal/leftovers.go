@@ -126,11 +126,19 @@ func (r *Removal) snapshotDirectories(h *engine.Host) []string {
 // snapshotNames follows the name of the cluster. It matches no snapshot of a cluster with a longer name.
 const snapshotNames = "-????????T??????Z-r*"
 
-// snapshotScript tells the files of the member $3 from those of others, which a shared directory has.
-const snapshotScript = `for file in "$1/$2"` + snapshotNames + ` "$1/.$2".part "$1/.$2".part.age.part "$1/.$2".sent.json \
+// snapshotScript tells the files of the member $3 from those of others, which a shared directory has. $4, unless it is empty,
+// has the IDs of its clusters: a copy and a restored cluster have the same names as their original.
+const snapshotScript = `ids=$4
+is_own() {
+	[ -e "$1" ] || { [ -z "$ids" ]; return; }
+	grep -qF "\"member\": \"$2\"" "$1" || return
+	for id in $ids; do grep -qF "\"clusterID\": \"$id\"" "$1" && return; done
+	[ -z "$ids" ]
+}
+for file in "$1/$2"` + snapshotNames + ` "$1/.$2".part "$1/.$2".part.age.part "$1/.$2".sent.json \
 	"$1/.$2.$3".part "$1/.$2.$3".part.age.part "$1/.$2.$3".sent.json; do
 	[ -e "$file" ] || continue
-	if [ ! -e "${file%.json}.json" ] || grep -qF "\"member\": \"$3\"" "${file%.json}.json"; then echo "own $file"; else echo "other $file"; fi
+	if is_own "${file%.json}.json" "$3"; then echo "own $file"; else echo "other $file"; fi
 done`
 
 // snapshotLimit ends the wait for a file server.
@@ -139,16 +147,17 @@ const snapshotLimit = 20 * time.Second
 func (r *Removal) findSnapshots(ctx context.Context, h *engine.Host, dir string, l *leftovers) {
 	ctx, cancel := context.WithTimeout(ctx, h.Remote.Limit(snapshotLimit))
 	defer cancel()
+	deletes, clusterIDs := r.snapshotsToDelete(h)
 	result, err := h.Remote.Run(ctx, remote.Command{
 		Label: "list the scheduled snapshots", Script: snapshotScript,
-		Args: []string{dir, r.Cluster.Name, h.Name},
+		Args: []string{dir, r.Cluster.Name, h.Name, clusterIDs},
 	})
 	count := 0
 	for _, line := range lines(result.Stdout) {
 		switch whose, file, _ := strings.Cut(line, " "); {
 		case strings.HasPrefix(path.Base(file), "."):
 			l.working = append(l.working, file)
-		case r.Host != "" && whose == "own": // after a reset they may be all that is left of the cluster
+		case deletes && whose == "own":
 			l.snapshots = append(l.snapshots, file)
 		case path.Ext(file) != ".json":
 			count++
@@ -161,6 +170,21 @@ func (r *Removal) findSnapshots(ctx context.Context, h *engine.Host, dir string,
 	if stem := path.Join(dir, r.Cluster.Name); count > 0 || err != nil {
 		l.kept = append(l.kept, hostdata.Kept{Host: h.Name, Path: stem + snapshotNames, What: what, Delete: deletion(h, "rm -f "+shellword.Quote(stem)+snapshotNames)})
 	}
+}
+
+// snapshotsToDelete says whether scheduled snapshots of a member go with its data, and of which clusters; empty for any.
+func (r *Removal) snapshotsToDelete(h *engine.Host) (deletes bool, clusterIDs string) {
+	record := h.Facts.Record
+	switch {
+	case r.Host != "":
+		return true, ""
+	case record.ClusterID == "":
+		return false, ""
+	case r.Copy.Is: // the clusters that a copy has replaced include its original
+		return true, record.ClusterID
+	}
+	// If the cluster ends here, they may be all that is left of it.
+	return r.continuesElsewhere, record.ClusterID + " " + strings.ReplaceAll(record.Replaces, ",", " ")
 }
 
 func deletion(h *engine.Host, command ...string) string {

@@ -40,6 +40,9 @@ type Removal struct {
 	copies map[string][]string // earlier data directories, by host
 	voters map[string]int      // members that stay in the cluster, by the host of a voter
 
+	// continuesElsewhere and isDrill are decided while the members still answer. A drill is a copy without writes of its own.
+	continuesElsewhere, isDrill bool
+
 	lists []plan.Change // of the kube-apiservers
 
 	mu        sync.Mutex
@@ -47,8 +50,11 @@ type Removal struct {
 }
 
 // Look finds data directories that earlier operations have moved aside, and other copies of the data.
+// In a reset it comes after AskMembers.
 func (r *Removal) Look(ctx context.Context) error {
 	r.FindCopy()
+	r.continuesElsewhere = r.outlivedByQuorum() || r.hasMoved()
+	r.isDrill = r.Copy.Is && r.Data && r.Host == "" && r.lacksOwnWrites(ctx)
 	r.copies, r.leftovers = map[string][]string{}, map[string]leftovers{}
 	for _, h := range r.Hosts {
 		for _, aside := range h.Facts.Aside {
@@ -72,6 +78,7 @@ func (r *Removal) Look(ctx context.Context) error {
 
 // AskMembers finds the hosts whose members vote in a cluster that has further members.
 func (r *Removal) AskMembers(ctx context.Context) error {
+	r.FindCopy()
 	running := r.Only(func(h *engine.Host) bool {
 		_, apart := r.Findings.With(diagnosis.Split).About(h.Name) // it has the member list of another cluster
 		return h.Facts.Unit.Running() && !apart

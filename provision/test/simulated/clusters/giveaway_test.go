@@ -192,3 +192,56 @@ func TestResetNamesScheduledSnapshots(t *testing.T) {
 		t.Errorf("%s leaves %q", kept[0].Delete, left)
 	}
 }
+
+func TestResetDeletesTheSnapshotsOfFormerHosts(t *testing.T) {
+	servers(t, func(t *testing.T, server string) {
+		l := newLab(t, 2)
+		l.loadHosts(server, l.hosts[0])
+		l.mustApply()
+		l.put(0, "secret", marker)
+		l.sh(0, "systemctl start musterd-backup.service")
+		l.loadHosts(server, l.hosts[1])
+		l.mustApply()
+		l.loadHosts(server, l.hosts[0])
+		l.mustReset(provision.ResetOptions{Data: true, Kept: func(k provision.KeptData) { t.Errorf("kept: %+v", k) }})
+		if left := append(l.marked(l.hosts[0]), l.glob(0, "/var/backups/muster/*")...); len(left) > 0 {
+			t.Errorf("the former host still has %q", left)
+		}
+	})
+}
+
+// The directory is shared with the original, whose member has the same name.
+func TestSnapshotsOfACopyGoWithIt(t *testing.T) {
+	t.Parallel()
+	for name, written := range map[string]bool{"drill": false, "staging": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l := newLab(t, 2)
+			l.loadHosts("", l.hosts[0])
+			l.mustApply()
+			l.put(0, "secret", marker)
+			l.sh(0, "systemctl start musterd-backup.service")
+			saved := l.mustBackup(snapshot.Place{Dir: l.dir, File: "s.db"})
+
+			l.loadHosts("", l.hosts[1])
+			l.cluster.Hosts[0].Name = "controller-0"
+			how := provision.RestoreOptions{File: saved.Path, BumpRevision: bumpRevision, Copy: true, Confirm: agree}
+			_, err := provision.Restore(l.context(), l.cluster, l.opts, how)
+			l.must(err)
+			if written {
+				l.put(0, "own", "value")
+			}
+			l.sh(0, "systemctl start musterd-backup.service")
+			const dir = "/var/backups/muster"
+			l.must(os.CopyFS(l.hosts[1].Path(dir), os.DirFS(l.hosts[0].Path(dir))))
+			var file string
+			l.mustReset(provision.ResetOptions{Data: true, Saved: func(saved string) { file = saved }})
+			if left, want := l.glob(1, dir+"/*"), l.glob(0, dir+"/*"); !slices.Equal(left, want) {
+				t.Errorf("the host has %q, and the snapshots of the original are %q", left, want)
+			}
+			if (file != "") != written {
+				t.Errorf("reset has saved %q", file)
+			}
+		})
+	}
+}
