@@ -60,8 +60,10 @@ func (c *reader) factsOf(h *Host, owner Owner) (to diagnosis.Host, err error) {
 	}
 	if to.Running && unit.IsPod() {
 		to.Restart = restartCommand("", h.mainPID())
+		to.Stop = "rm " + unit.Manifest // apply and replace write it again
 	} else if to.Running {
 		to.Restart = restartCommand(unit.Name, "")
+		to.Stop = "systemctl stop " + unit.Name
 	}
 	if text := f.Files[unit.Path].Text; text != "" {
 		to.InstalledPeerURL = planning.Addresses(text, h.Want.Member).PeerURL

@@ -206,3 +206,21 @@ func (r run) complaintAfter(since time.Time) logLine {
 	}
 	return logLine{}
 }
+
+// differentHash matches the line in which etcd's initial corruption check names a peer. The peer's ID there is always 0.
+var differentHash = regexp.MustCompile(`found different hash values from remote peer.*"remote-peer-endpoints":\["([^"]+)"`)
+
+// differentPeers returns the URLs of the peers because of which etcd has refused to start.
+func (r run) differentPeers() (urls []string) {
+	refused := false
+	for _, l := range r.lines {
+		if match := differentHash.FindStringSubmatch(l.text); match != nil {
+			urls = append(urls, match[1])
+		}
+		refused = refused || strings.Contains(l.text, "found data inconsistency with peers")
+	}
+	if !refused {
+		return nil
+	}
+	return urls
+}

@@ -119,6 +119,7 @@ func (r runs) last(works bool) diagnosis.Run {
 	if last.failed() {
 		result.End = last.end
 	}
+	result.DiffersFrom = last.differentPeers()
 	source, quoted := r.name, last.quote(r.now)
 	for _, longer := range r.phases {
 		if quoted.text == "" && last.failed() && longer.failed() && longer.lastTime().Sub(last.lastTime()).Abs() < time.Second {

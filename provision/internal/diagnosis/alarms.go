@@ -61,7 +61,9 @@ func (d *diagnosis) wrongData() {
 		d.add(f)
 	}
 	d.damagedValues()
-	d.differentKeys()
+	if !d.refusedStarts() {
+		d.differentKeys()
+	}
 	for _, h := range d.only(func(h host) bool { return h.Member.HashError != "" && !h.Member.Denied }) {
 		d.add(Finding{
 			Where: h.Name, Code: NotCompared, Needs: Inspection, Next: status,

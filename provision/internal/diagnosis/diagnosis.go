@@ -229,7 +229,7 @@ func (d *diagnosis) missingImages() {
 
 func (d *diagnosis) stopped() {
 	for _, h := range d.only(func(h host) bool {
-		return h.data.state == intact && (h.Installed || !d.applyRefuses()) && !h.Started && !d.explained(h)
+		return h.data.state == intact && (h.Installed || !d.applyRefuses()) && !h.Started && !d.explained(h) && !d.blocksPeers(h)
 	}) {
 		next := apply
 		if h.Start != "" && h.Installed && (d.applyRefuses() || len(d.Strangers) > 0 || 2*len(d.only(func(h host) bool { return h.Unreachable != "" })) >= len(d.hosts)) {

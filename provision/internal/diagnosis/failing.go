@@ -11,7 +11,8 @@ import (
 // failing reports the members that do not serve for no known cause.
 func (d *diagnosis) failing() {
 	failing := d.only(func(h host) bool {
-		return h.Member.Problem != "" && (!h.Member.Denied || !h.Member.Serves) && h.data.state != bare && !d.explained(h)
+		hasCause := d.explained(h) || d.waitsForPeer(h)
+		return h.Member.Problem != "" && (!h.Member.Denied || !h.Member.Serves) && h.data.state != bare && !hasCause
 	})
 	_, cause := d.found.First()
 	cause = cause || slices.ContainsFunc(failing, host.failsByItself)

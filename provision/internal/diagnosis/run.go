@@ -23,6 +23,8 @@ type Run struct {
 	Restarts, Crashes int `json:",omitzero"`
 	// Quote is the error with which it ended, or one that it keeps logging.
 	Quote Quote `json:",omitzero"`
+	// DiffersFrom are the URLs of the peers whose hash has ended the run of an etcd at its start.
+	DiffersFrom []string `json:",omitzero"`
 }
 
 // Quote is a line of a log. Its time is that of the machine.
