@@ -10,7 +10,7 @@ import (
 	"filippo.io/age"
 )
 
-// EncryptKey encrypts the CA key at rest: for age recipients
+// EncryptKey encrypts the CA key and the saved keys of Kubernetes at rest: for age recipients
 // ("age1..."), or, without any, by the passphrase that newPassphrase returns.
 // A key that is already encrypted is decrypted and encrypted again.
 func (s *Store) EncryptKey(ctx context.Context, recipients []string, newPassphrase func(question string) ([]byte, error)) error {
@@ -30,10 +30,9 @@ func (s *Store) EncryptKey(ctx context.Context, recipients []string, newPassphra
 		if err != nil {
 			return err
 		}
+		next := &vault{keys: Keys{Passphrase: newPassphrase}} // not the passphrase that may have opened the old key
 		if to == nil {
-			// Not the passphrase that may have opened the old one.
-			v := vault{keys: Keys{Passphrase: newPassphrase}}
-			passphrase, err := v.ask("new passphrase for the CA key")
+			passphrase, err := next.ask("new passphrase for the CA key")
 			if err != nil {
 				return fmt.Errorf("encrypt the CA key: %w", err)
 			}
@@ -42,16 +41,19 @@ func (s *Store) EncryptKey(ctx context.Context, recipients []string, newPassphra
 				return err
 			}
 			to = []age.Recipient{recipient}
-		} else if err := d.write(caRecipients, []byte(text), publicMode); err != nil {
+		}
+		// They come before the CA key, so that a killed run leaves none under a passphrase that the user takes for obsolete.
+		if err := s.encryptVersions(d, to, next); err != nil {
 			return err
 		}
-		for name, key := range keys {
-			sealed, err := seal(key, to...)
-			if err == nil {
-				err = d.write(name, sealed, secretMode)
+		if len(recipients) > 0 {
+			if err := d.write(caRecipients, []byte(text), publicMode); err != nil {
+				return err
 			}
-			if err != nil {
-				return fmt.Errorf("encrypt %s: %w", name, err)
+		}
+		for name, key := range keys {
+			if err := d.writeSealed(name, key, to); err != nil {
+				return err
 			}
 		}
 		if len(recipients) == 0 {
@@ -59,6 +61,57 @@ func (s *Store) EncryptKey(ctx context.Context, recipients []string, newPassphra
 		}
 		return nil
 	})
+}
+
+func (d directory) writeSealed(name string, key []byte, to []age.Recipient) error {
+	sealed, err := seal(key, to...)
+	if err == nil && isVersion(name) {
+		sealed = wrapVersion(key, sealed)
+	}
+	if err == nil {
+		err = d.write(name, sealed, secretMode)
+	}
+	if err != nil {
+		return fmt.Errorf("encrypt %s: %w", name, err)
+	}
+	return nil
+}
+
+// encryptVersions encrypts the keys of Kubernetes. It changes none unless it can read all.
+func (s *Store) encryptVersions(d directory, to []age.Recipient, next *vault) error {
+	plain, old := map[string][]byte{}, s.vault.passphrase
+	for _, name := range d.allVersions() {
+		content, err := d.read(name)
+		if err != nil {
+			return err
+		}
+		plain[name], err = s.openVersion(name, content)
+		if err != nil && next.passphrase != "" { // a killed run may have given it the new passphrase
+			s.vault.passphrase = old
+			if key, failed := next.open(name, sealedPart(content)); failed == nil {
+				plain[name], err = key, nil
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for name, key := range plain {
+		if err := d.writeSealed(name, key, to); err != nil {
+			return err
+		}
+	}
+	return d.removeTemporary()
+}
+
+// decryptVersions stores the keys of Kubernetes without encryption.
+func (s *Store) decryptVersions(d directory) error {
+	names := d.allVersions()
+	keys, err := s.decrypted(d, names)
+	for i := 0; err == nil && i < len(names); i++ {
+		err = d.writeKey(names[i], keys[i], nil, nil)
+	}
+	return err
 }
 
 // recipientsOfCAKey reads the list that EncryptKey writes.
@@ -73,7 +126,7 @@ func recipientsOfCAKey(text string) (to []age.Recipient, err error) {
 	return to, err
 }
 
-// DecryptKey removes the encryption of the CA key, and that which Share has given to all keys.
+// DecryptKey removes the encryption of the CA key and of the keys of Kubernetes, and that which Share has given to all keys.
 func (s *Store) DecryptKey(ctx context.Context) error {
 	return s.locked(ctx, func(d directory) error {
 		wasShared, err := d.recipients()
@@ -88,6 +141,9 @@ func (s *Store) DecryptKey(ctx context.Context) error {
 		}
 		keys, err := s.openKeys(d)
 		if err != nil {
+			return err
+		}
+		if err := s.decryptVersions(d); err != nil {
 			return err
 		}
 		if err := d.remove(caRecipients); err != nil {

@@ -55,6 +55,19 @@ func (d directory) former(removed recipients) []formerRecipient {
 	return all
 }
 
+// formerReaders returns the removed recipients who could decrypt a version of the keys of Kubernetes. They stay in
+// its label after the CA is rotated, because that changes none of those keys.
+func (d directory) formerReaders(name string, removed recipients, former []formerRecipient) []formerRecipient {
+	all := d.header(name).Former
+	for _, f := range former {
+		known := slices.ContainsFunc(all, func(o formerRecipient) bool { return o.Key == f.Key })
+		if !known && removed.has(Recipient{Key: f.Key}) {
+			all = append(all, f)
+		}
+	}
+	return all
+}
+
 // Exposure is who has working keys without being a recipient of the spec.
 type Exposure struct {
 	// Readers can still decrypt the directory, until Share has run.
@@ -65,6 +78,10 @@ type Exposure struct {
 	Phase Phase
 	// NewCAKnown says that this replacement began too early to lock out all of Former.
 	NewCAKnown bool
+	// Kubernetes has, by the name of a version in KubernetesKeys, the removed recipients who could decrypt it.
+	Kubernetes map[string][]string `json:",omitempty"`
+	// Unencrypted says that the CA key is encrypted, and some of those versions are not.
+	Unencrypted bool `json:",omitzero"`
 }
 
 // Exposure changes nothing. It passes over files that cannot be read, which Inspect reports.
@@ -73,7 +90,7 @@ func (s *Store) Exposure(spec Spec) Exposure {
 	rotation, _ := d.rotation()
 	listed, _ := d.recipients()
 	wanted, _ := parseRecipients(spec.Recipients)
-	e := Exposure{Phase: rotation.Phase}
+	e := Exposure{Phase: rotation.Phase, Kubernetes: d.exposedVersions(wanted), Unencrypted: len(d.unencryptedVersions()) > 0}
 	for _, key := range d.sealedKeys() {
 		for _, r := range d.header(key).readers(listed, wanted).without(wanted) {
 			e.Readers = append(e.Readers, r.name)
@@ -90,4 +107,19 @@ func (s *Store) Exposure(spec Spec) Exposure {
 	slices.Sort(e.Former)
 	e.Readers, e.Former = slices.Compact(e.Readers), slices.Compact(e.Former)
 	return e
+}
+
+func (d directory) exposedVersions(wanted recipients) (readers map[string][]string) {
+	for _, name := range d.allVersions() {
+		for _, f := range d.header(name).Former {
+			if wanted.has(Recipient{Key: f.Key}) {
+				continue
+			}
+			if readers == nil {
+				readers = map[string][]string{}
+			}
+			readers[name] = append(readers[name], printable(f.Name))
+		}
+	}
+	return readers
 }

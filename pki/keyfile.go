@@ -50,6 +50,9 @@ func (d directory) write(name string, content []byte, mode fs.FileMode) error {
 	if err != nil {
 		return err
 	}
+	if isVersion(name) { // nobody who has left can read a new version
+		return d.writeKey(name, content, to, nil)
+	}
 	return d.writeKey(name, content, to, d.former(nil))
 }
 
@@ -110,7 +113,7 @@ func (d directory) keys() []string {
 	for _, stem := range []string{healthcheckClient, apiserverEtcdClient, nextClient, retiredClient, hostsDir + "/*/*", clientsDir + "/*", namelessDir + "/*", monitoring().path} {
 		names = append(names, stem+".key")
 	}
-	return slices.Concat(d.matching(append(names, caKey, nextKey, retiredKey)...), d.versions(kubernetesDir+"/*"), d.versions(kubernetesDir+"/*/*"))
+	return slices.Concat(d.matching(append(names, caKey, nextKey, retiredKey)...), d.allVersions())
 }
 
 // matching lists the keys whose names fit a pattern, in whichever form.

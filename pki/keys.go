@@ -148,12 +148,9 @@ func (v *vault) like(d directory, key []byte) ([]byte, error) {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	old, err := d.read(caKey)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && !isSealed(old) {
-		return key, nil
-	}
-	if err != nil {
-		return nil, err
+	old, err := d.encryptedKey()
+	if err != nil || old == nil {
+		return key, err
 	}
 	if _, err := v.open(caKey, old); err != nil { // a mistyped passphrase is noticed here
 		return nil, err
@@ -163,6 +160,15 @@ func (v *vault) like(d directory, key []byte) ([]byte, error) {
 		return nil, err
 	}
 	return seal(key, recipient)
+}
+
+// encryptedKey returns the CA key if EncryptKey has encrypted it, and otherwise nil.
+func (d directory) encryptedKey() ([]byte, error) {
+	key, err := d.readFile(caKey)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && !isSealed(key) {
+		return nil, nil
+	}
+	return key, err
 }
 
 // recipient is whoever knows a passphrase.

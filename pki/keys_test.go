@@ -154,3 +154,46 @@ func TestOneStoreForTwoClusters(t *testing.T) {
 		t.Errorf("error %v, want that of the context", err)
 	}
 }
+
+// A change of the passphrase that is killed can be repeated, and the keys of Kubernetes stay readable.
+func TestKeysOfKubernetesFollowThePassphrase(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "pki")
+	mustEnsure(t, dir, threeHosts())
+	const content = `{"format":1,"files":{"sa.key":"c2VjcmV0"}}` + "\n"
+	with := func(passphrase string) *Store {
+		return Open(dir, Keys{Passphrase: answers(passphrase, new(int)), workFactor: 10})
+	}
+	mustRead := func(s *Store) {
+		t.Helper()
+		versions, err := s.KubernetesKeys("prod")
+		if err != nil || len(versions) != 1 || string(versions[0].Content) != content {
+			t.Fatalf("the versions are %q: %v", versions, err)
+		}
+	}
+	must(t, with("").EncryptKey(t.Context(), nil, answers("old", new(int))))
+	must(t, with("old").SaveKubernetesKeys(t.Context(), "prod", []byte(content)))
+	_, err := Open(dir, Keys{}).KubernetesKeys("prod")
+	wantError(t, err, "there is no terminal", "MUSTER_CA_PASSPHRASE")
+	encrypted, err := Open(dir, Keys{}).KubernetesFingerprints("prod")
+	must(t, err)
+
+	killed := with("old")
+	killed.checkpoint = func(step string) error {
+		if step == caKey+" written" {
+			return errors.New("killed")
+		}
+		return nil
+	}
+	if err := killed.EncryptKey(t.Context(), nil, answers("new", new(int))); err == nil {
+		t.Fatal("the run was not killed")
+	}
+	must(t, with("old").EncryptKey(t.Context(), nil, answers("new", new(int))))
+	mustRead(with("new"))
+
+	must(t, with("new").DecryptKey(t.Context()))
+	mustRead(Open(dir, Keys{}))
+	plain, err := Open(dir, Keys{}).KubernetesFingerprints("prod")
+	if err != nil || !bytes.Equal(plain[0].Content, encrypted[0].Content) || bytes.Contains(plain[0].Content, []byte("c2VjcmV0")) {
+		t.Errorf("the fingerprints are %s, and were %s: %v", plain[0].Content, encrypted[0].Content, err)
+	}
+}

@@ -16,10 +16,25 @@ const versionFormat = "20060102T150405Z"
 
 // KubernetesKeys returns the versions that SaveKubernetesKeys has written for a cluster, oldest first,
 // and then those that the user has moved to a folder below. The names are relative to the directory.
+// Versions that are encrypted like the CA key need its passphrase or identity.
 func (s *Store) KubernetesKeys(cluster string) (versions []File, err error) {
+	s.turn <- struct{}{} // the clusters of a fleet share the passphrase, and ask for it once
+	defer func() { <-s.turn }()
+	return s.readVersions(cluster, s.openVersion)
+}
+
+// KubernetesFingerprints is KubernetesKeys with a fingerprint in place of each file. It needs no passphrase.
+func (s *Store) KubernetesFingerprints(cluster string) (versions []File, err error) {
+	return s.readVersions(cluster, func(_ string, content []byte) ([]byte, error) { return fingerprintsOf(content), nil })
+}
+
+func (s *Store) readVersions(cluster string, convert func(name string, content []byte) ([]byte, error)) (versions []File, err error) {
 	d, folder := s.look(), path.Join(kubernetesDir, cluster)
 	for _, name := range slices.Concat(d.versions(folder), d.versions(folder+"/*")) {
 		content, err := d.read(name)
+		if err == nil {
+			content, err = convert(name, content)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -28,7 +43,7 @@ func (s *Store) KubernetesKeys(cluster string) (versions []File, err error) {
 	return versions, nil
 }
 
-// SaveKubernetesKeys adds a version, which is protected like the other keys. It replaces none.
+// SaveKubernetesKeys adds a version, which is protected like the CA key. It replaces none.
 func (s *Store) SaveKubernetesKeys(ctx context.Context, cluster string, content []byte) error {
 	return s.locked(ctx, func(d directory) error {
 		folder, at := path.Join(kubernetesDir, cluster), s.now().UTC()
@@ -38,7 +53,7 @@ func (s *Store) SaveKubernetesKeys(ctx context.Context, cluster string, content 
 				at = earlier.Add(time.Second)
 			}
 		}
-		return d.write(path.Join(folder, at.Format(versionFormat)+".key"), content, secretMode)
+		return s.writeVersion(d, path.Join(folder, at.Format(versionFormat)+".key"), content)
 	})
 }
 
@@ -47,3 +62,10 @@ func (d directory) versions(folder string) []string {
 	slices.Sort(names)
 	return names
 }
+
+// allVersions lists those of every cluster.
+func (d directory) allVersions() []string {
+	return slices.Concat(d.versions(kubernetesDir+"/*"), d.versions(kubernetesDir+"/*/*"))
+}
+
+func isVersion(name string) bool { return strings.HasPrefix(name, kubernetesDir+"/") }

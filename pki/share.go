@@ -93,11 +93,11 @@ func (d directory) checkForms(name string, v *vault) error {
 		return nil //nolint:nilerr // there is one form
 	}
 	key, err := d.read(name)
-	if err == nil && isSealed(plain) {
+	if sealed := sealedPart(plain); err == nil && sealed != nil {
 		if v == nil {
 			return nil
 		}
-		plain, err = v.open(name, plain)
+		plain, err = v.open(name, sealed)
 	}
 	if err != nil || bytes.Equal(key, plain) {
 		return err
@@ -155,9 +155,12 @@ func (s *Store) share(d directory, spec Spec) (Sharing, error) {
 	}
 	former := d.former(change.Removed)
 	for i, name := range change.Keys {
-		if len(change.Removed) == 0 && d.header(name).checksum == want.checksum() { // writing it again would be a change for git
+		switch {
+		case len(change.Removed) == 0 && d.header(name).checksum == want.checksum(): // writing it again would be a change for git
 			err = d.removeFile(name)
-		} else {
+		case isVersion(name):
+			err = d.writeKey(name, keys[i], want, d.formerReaders(name, change.Removed, former))
+		default:
 			err = d.writeKey(name, keys[i], want, former)
 		}
 		if err != nil {
@@ -187,8 +190,8 @@ func (s *Store) decrypted(d directory, names []string) ([][]byte, error) {
 			return nil, err
 		}
 		key, err := d.read(name)
-		if err == nil && isSealed(key) {
-			key, err = s.vault.open(name, key)
+		if sealed := sealedPart(key); err == nil && sealed != nil {
+			key, err = s.vault.open(name, sealed)
 		}
 		if err != nil {
 			return nil, err

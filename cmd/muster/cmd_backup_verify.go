@@ -15,6 +15,7 @@ import (
 
 	"muster/cmd/muster/internal/backups"
 	"muster/provision"
+	"muster/provision/hint"
 	"muster/provision/inventory"
 )
 
@@ -100,6 +101,9 @@ func (a *app) verifyChosen(ctx context.Context, cluster *inventory.Cluster, o pr
 	case err != nil:
 		result.KeysUnchecked = err.Error()
 		warning = "warning: it is not known whether the encryption keys of the backup are saved: " + err.Error() + "\n"
+		if fix := hint.Of(err); fix != "" {
+			warning += "hint: " + fix + "\n"
+		}
 	case slices.ContainsFunc(result.MissingKeys, func(k provision.MissingKey) bool { return k.Shadowed == 0 }):
 		warning = a.advice.Complete("warning: " + lack +
 			"\nhint: keep the EncryptionConfiguration of that time; muster apply saves the present one\n")

@@ -163,7 +163,8 @@ func newCertsEncryptCommand(c certs) *cobra.Command {
 ("age1...", as printed by age-keygen), or with a passphrase. It asks for the
 passphrase twice on the terminal, or reads it from MUSTER_CA_NEW_PASSPHRASE. If
 the key is already encrypted, it is encrypted again. The key of a new CA that
-rotate-ca creates is encrypted in the same way.`,
+rotate-ca creates is encrypted in the same way, and so are the keys of Kubernetes
+that apply saves.`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if passphrase == (len(recipients) > 0) {
@@ -184,9 +185,10 @@ func newCertsDecryptCommand(c certs) *cobra.Command {
 		Use:     "decrypt-key",
 		Short:   "remove the encryption of the CA key",
 		Example: "  muster certs decrypt-key",
-		Long: `decrypt-key removes the encryption of the CA key. If the keys are encrypted for
-pki.recipients, remove that list from the inventory first: all keys are then
-stored without encryption, and git ignores them.`,
+		Long: `decrypt-key removes the encryption of the CA key and of the saved keys of
+Kubernetes. If the keys are encrypted for pki.recipients, remove that list from
+the inventory first: all keys are then stored without encryption, and git
+ignores them.`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.key(cmd.Context(), func(ctx context.Context, s *pki.Store) error { return s.DecryptKey(ctx) }, "the CA key is not encrypted")

@@ -54,11 +54,12 @@ type Setup struct {
 	// Spared reports that BackupTo belongs to the original of this cluster, and ForeignLedger that the ledger does.
 	Spared, ForeignLedger bool `json:",omitzero"`
 	// Partial reports a cluster that stores only some resources, or a copy. Kubernetes works without it.
-	Partial   bool         `json:",omitzero"`
-	Stacked   bool         `json:",omitzero"`
-	Inspects  bool         `json:",omitzero"`
-	Undecided bool         `json:",omitzero"`
-	Exposure  pki.Exposure `json:",omitzero"`
+	Partial     bool                  `json:",omitzero"`
+	Stacked     bool                  `json:",omitzero"`
+	Inspects    bool                  `json:",omitzero"`
+	Undecided   bool                  `json:",omitzero"`
+	Exposure    pki.Exposure          `json:",omitzero"`
+	ExposedKeys diagnosis.ExposedKeys `json:",omitzero"`
 }
 
 // HostReadings are the readings of one host and its member.

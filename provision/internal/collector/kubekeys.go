@@ -3,10 +3,12 @@ package collector
 import (
 	"context"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
 
+	"muster/pki"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/workstation/kubekeys"
 	"muster/provision/inventory"
@@ -101,7 +103,7 @@ func readKeys(ctx context.Context, host *remote.Host, files []keyFile) (kubekeys
 func (c APIServerHost) compareKeys(
 	ctx context.Context, owner ControlPlane, to *APIServerReadings,
 ) (all []diagnosis.KubernetesKeys, err error) {
-	saved, err := kubekeys.Load(owner.PKI, owner.Cluster)
+	saved, err := kubekeys.LoadFingerprints(owner.PKI, owner.Cluster)
 	if err != nil {
 		return nil, err
 	}
@@ -115,6 +117,20 @@ func (c APIServerHost) compareKeys(
 		to.encryption = append(to.encryption, l.Files[kubekeys.Encryption])
 	}
 	return all, err
+}
+
+// ExposedKeys returns the keys of Kubernetes that removed recipients still know.
+func ExposedKeys(store *pki.Store, c *inventory.Cluster, e pki.Exposure) (exposed diagnosis.ExposedKeys) {
+	if len(e.Kubernetes) == 0 {
+		return exposed
+	}
+	saved, err := kubekeys.Load(store, c)
+	if err != nil {
+		people := slices.Concat(slices.Collect(maps.Values(e.Kubernetes))...)
+		return diagnosis.ExposedKeys{People: slices.Compact(slices.Sorted(slices.Values(people))), Error: err.Error()}
+	}
+	exposed.People, exposed.Keys = saved.Exposed(e.Kubernetes)
+	return exposed
 }
 
 // KeysOf describes a difference to package diagnosis.

@@ -60,6 +60,7 @@ func (c *reader) readWorkstation(s Target) {
 		DeliversTo:       deliversTo(c.cluster),
 		Spared:           c.o.Spared, ForeignLedger: c.o.IsCopy && !workstation.IsSeparate(c.cluster),
 	}
+	c.Setup.ExposedKeys = ExposedKeys(c.o.PKI, c.cluster, c.Setup.Exposure)
 	if b := c.cluster.Backup; b != nil {
 		c.Setup.BackupTo, c.Setup.BackupEvery, c.Setup.Encrypted = b.To, b.Every.Duration(), b.Recipient != ""
 	}
@@ -134,7 +135,7 @@ func (r *Result) useWorkstation() {
 		PKIDir: e.Setup.PKIDir, ExternalCA: e.Setup.ExternalCA, PKIError: e.Certificates.Error, Snapshots: manifests(e.Snapshots.Value),
 		CAs: certs.CAs, CAExpires: certs.CAExpires, ClientExpires: certs.ClientExpires, CanSign: certs.CanSign, NeedsKey: certs.NeedsKey,
 		Outdated: certs.Outdated, OutdatedHint: certs.OutdatedHint, Signer: certs.Signer, KeyElsewhere: e.Setup.KeyElsewhere, Exposure: e.Setup.Exposure,
-		RenewalAdvice: e.Setup.RenewalAdvice, Copies: e.Copies.Value, DeliversTo: e.Setup.DeliversTo,
+		RenewalAdvice: e.Setup.RenewalAdvice, Copies: e.Copies.Value, DeliversTo: e.Setup.DeliversTo, ExposedKeys: e.Setup.ExposedKeys,
 	}
 	ours := slices.ContainsFunc(e.Hosts, func(h HostReadings) bool {
 		return known.Has(h.ClientURL) || h.Facts.Value.ClusterID == known.ClusterID

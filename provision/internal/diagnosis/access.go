@@ -26,6 +26,9 @@ func (d *diagnosis) access() {
 		}
 		d.add(f)
 	}
+	if f, exposed := d.Workstation.ExposedKeys.Finding(); exposed {
+		d.add(f)
+	}
 	if e.Phase != "" && e.Phase != pki.Settled {
 		d.add(Finding{
 			Where: Cluster, Code: RotationUnfinished, Warning: true, Next: rotate,

@@ -249,7 +249,8 @@ func table() []rule {
 		{find: (*diagnosis).wrongData, repair: true, kinds: []Kind{
 			{Code: DataDiffers, Effects: Healed, Alerts: []string{"MusterCorruptAlarm", "MusterWrongData"},
 				Cause: "The keys of a member differ from those of the others or from their sums, or the alarm CORRUPT is raised.",
-				Fix:   "`replace`; `recover --from` if [no majority agrees](guarantees.md#wrong-data)"},
+				Fix: "`replace`, after stopping an etcd that keeps the others from starting; " +
+					"`recover --from` if [no majority agrees](guarantees.md#wrong-data)"},
 			{Code: NotCompared, Effects: DoubtsHistory,
 				Cause: "A member's hash or history could not be read.",
 				Fix:   "`status`"},
@@ -518,7 +519,8 @@ func table() []rule {
 		{find: (*diagnosis).behindHosts, hiddenBy: noPKI},
 		{find: (*diagnosis).kubernetesKeys, hiddenBy: noPKI, kinds: []Kind{
 			{Code: KubernetesKeysDiffer, Effects: ShowsChanges,
-				Cause:   "The [keys of Kubernetes](kubernetes.md#save-the-keys-of-kubernetes) on a node are not the saved ones.",
+				Cause: "The [keys of Kubernetes](kubernetes.md#save-the-keys-of-kubernetes) on a node are not the saved ones, " +
+					"or the saved ones are not encrypted like the CA key.",
 				Warning: "unless stored Secrets need a key that the node lacks",
 				Fix:     "`apply`; after a plain `kubeadm init`, [put the saved keys back](cluster-down.md#a-lost-control-plane)"},
 		}},
@@ -533,7 +535,7 @@ func table() []rule {
 			{Code: AccessRemains,
 				Cause:   "A [removed person](security.md#remove-a-person) still has keys that work.",
 				Warning: "yes",
-				Fix:     "`apply`, then `certs rotate-ca`"},
+				Fix:     "`apply`, then `certs rotate-ca`; rotate the keys of Kubernetes that the finding names"},
 			{Code: RotationUnfinished,
 				Cause:   "A replacement of the CA has not ended.",
 				Warning: "yes",

@@ -37,7 +37,39 @@ func (k KubernetesKeys) Finding() (Finding, bool) {
 	return f, len(k.Changed) > 0
 }
 
+// ExposedKeys are the keys of Kubernetes that are still in use, and that removed recipients have in their clones.
+type ExposedKeys struct {
+	People, Keys []string
+	// Error says why it is unknown which of the keys are still in use.
+	Error string
+}
+
+// Finding returns false if nobody knows a key that is in use. A CA rotation does not end it.
+func (e ExposedKeys) Finding() (Finding, bool) {
+	keys := "keys of Kubernetes that are still in use: " + strings.Join(e.Keys, ", ")
+	if e.Error != "" {
+		keys = "keys of Kubernetes, which may still be in use: " + e.Error
+	}
+	return Finding{
+		Where: Cluster, Code: AccessRemains, Warning: true, Needs: Inspection, Next: apply,
+		What:   strings.Join(e.People, ", ") + " was removed from pki.recipients, but earlier copies of the certificate directory contain " + keys,
+		Remedy: "rotate these keys as the Kubernetes documentation describes, and " + apply.run() + " after each step",
+	}, len(e.People) > 0
+}
+
+// unencryptedKeys is the finding about saved keys that lack the protection of the CA key.
+func unencryptedKeys() Finding {
+	return Finding{
+		Where: Cluster, Code: KubernetesKeysDiffer, Warning: true, Next: apply,
+		What:   "the CA key is encrypted, but the saved keys of Kubernetes are not",
+		Remedy: apply.run() + ", which encrypts them (without a terminal, set MUSTER_CA_PASSPHRASE)",
+	}
+}
+
 func (d *diagnosis) kubernetesKeys() {
+	if d.Workstation.Exposure.Unencrypted {
+		d.add(unencryptedKeys())
+	}
 	for _, k := range d.KubernetesKeys {
 		if f, differ := k.Finding(); differ && len(k.Lacks) == 0 {
 			d.add(f)

@@ -116,7 +116,8 @@ type Workstation struct {
 	Copies     []pki.Copy `json:",omitzero"`
 	DeliversTo []string   `json:",omitzero"`
 	// Exposure says who else can read the keys.
-	Exposure pki.Exposure
+	Exposure    pki.Exposure
+	ExposedKeys ExposedKeys `json:",omitzero"`
 	// NeedsKey reports that apply and replace would have to sign a certificate, and cannot.
 	NeedsKey bool
 
@@ -225,7 +226,9 @@ type Host struct {
 	Starting bool `json:",omitzero"`
 	Run      Run  `json:",omitzero"`
 	// Restart is the shell command that restarts a member which hangs.
-	Restart  string `json:",omitzero"`
+	Restart string `json:",omitzero"`
+	// Stop is the shell command that stops the member, and keeps systemd or the kubelet from starting it again.
+	Stop     string `json:",omitzero"`
 	Settings Settings
 	// Trial has the errors of musterd's check of its start. It is absent for a server without that check.
 	Trial Reading[[]string] `json:",omitzero"`

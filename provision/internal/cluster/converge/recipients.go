@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"muster/pki"
+	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/desired"
@@ -31,6 +32,8 @@ func (s planner) planSharing(p *plan.Plan) error {
 	}
 	if change.Pending { // without its path, which differs between checkouts
 		add(plan.Update, plan.Directory, filepath.Base(s.Cluster.PKI.Dir), "all private keys are encrypted for pki.recipients")
+	} else if s.PKI.Exposure(desired.Certificates(s.Cluster)).Unencrypted {
+		add(plan.Update, plan.Directory, filepath.Base(s.Cluster.PKI.Dir), "the saved keys of Kubernetes are encrypted like the CA key")
 	}
 	return nil
 }
@@ -60,5 +63,16 @@ func (s *State) Share(ctx context.Context) error {
 	if change.Pending {
 		s.Changed("certificates", fmt.Sprintf("encrypted the keys in %s for pki.recipients; commit the directory", s.Cluster.PKI.Dir))
 	}
+	s.encryptKubernetesKeys(ctx)
 	return nil
+}
+
+// encryptKubernetesKeys only warns: a missing passphrase must not keep a cluster from being repaired, and status reports the keys.
+func (s *State) encryptKubernetesKeys(ctx context.Context) {
+	switch changed, err := s.PKI.EncryptKubernetesKeys(ctx); {
+	case err != nil:
+		s.Report(engine.Warning, "certificates", "", fmt.Sprintf("the saved keys of Kubernetes are still not encrypted: %v; %s", err, hint.Of(err)))
+	case changed:
+		s.Changed("certificates", "encrypted the saved keys of Kubernetes like the CA key; replace your copies of "+s.Cluster.PKI.Dir)
+	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"muster/pki"
 	"muster/provision/hint"
+	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/desired"
@@ -63,7 +64,11 @@ func (r *Rotation) warnOfOtherCAs() {
 // warnOfFormerRecipients ends a replacement that began before a removal. The next one does not
 // follow by itself, because other clients need new files between its phases.
 func (r *Rotation) warnOfFormerRecipients() {
-	if former := r.PKI.Exposure(desired.Certificates(r.Cluster)).Former; len(former) > 0 {
+	exposure := r.PKI.Exposure(desired.Certificates(r.Cluster))
+	if f, exposed := collector.ExposedKeys(r.PKI, r.Cluster, exposure).Finding(); exposed {
+		r.Report(engine.Warning, "certificates", "", f.What+"; "+f.Remedy)
+	}
+	if former := exposure.Former; len(former) > 0 {
 		r.Report(engine.Warning, "certificates", "", fmt.Sprintf("%s still has access: the new CA was created before that removal; replace the CA once more: muster certs rotate-ca", strings.Join(former, ", ")))
 	}
 }

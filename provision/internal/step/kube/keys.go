@@ -10,9 +10,12 @@ import (
 	"slices"
 	"strings"
 
+	"muster/pki"
+	"muster/provision/hint"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/workstation/kubekeys"
+	"muster/provision/inventory"
 	"muster/provision/plan"
 )
 
@@ -36,16 +39,18 @@ func (p Plane) readKeys(ctx context.Context) ([]kubekeys.Live, error) {
 }
 
 // unsavedKeys only warns of what it cannot read: that must not keep a cluster from being repaired.
-func (p Plane) unsavedKeys(ctx context.Context, step string) (saved *kubekeys.Saved, live []kubekeys.Live, missing []kubekeys.Version) {
+func (p Plane) unsavedKeys(
+	ctx context.Context, step string, load func(*pki.Store, *inventory.Cluster) (*kubekeys.Saved, error),
+) (saved *kubekeys.Saved, live []kubekeys.Live, missing []kubekeys.Version) {
 	c := p.Run.Cluster
-	saved, err := kubekeys.Load(p.Owner.PKI, c)
+	saved, err := load(p.Owner.PKI, c)
 	if err == nil {
 		live, err = p.readKeys(ctx)
 		// A machine that is left out, or whose kube-apiserver does not run, may have newer files.
 		missing = saved.Plan(live, err == nil && len(live) >= len(c.APIServers()) && (len(c.APIServers()) > 0 || len(live) >= len(c.Hosts)))
 	}
 	if err != nil {
-		p.Run.Report(engine.Warning, step, "", "it is not known whether all keys of Kubernetes are saved: "+err.Error())
+		p.Run.Report(engine.Warning, step, "", withHint("it is not known whether all keys of Kubernetes are saved", err))
 	}
 	return saved, live, missing
 }
@@ -57,7 +62,7 @@ func (p Plane) PlanKeys(ctx context.Context) (changes []plan.Change) {
 	if !kubekeys.Wanted(c) || p.Owner.IsCopy {
 		return nil
 	}
-	saved, live, missing := p.unsavedKeys(ctx, "plan")
+	saved, live, missing := p.unsavedKeys(ctx, "plan", kubekeys.LoadFingerprints)
 	for _, v := range missing {
 		details := []string{"a new version of the keys of Kubernetes, from " + v.Machine + ": " + strings.Join(v.Changed, ", ")}
 		for _, ca := range v.Files.Keyless() {
@@ -81,7 +86,12 @@ func (p Plane) SaveKeys(ctx context.Context, changes []plan.Change) error {
 	if !slices.ContainsFunc(changes, func(change plan.Change) bool { return change.Host == "" && change.Name == kubekeys.Folder(c) }) {
 		return nil
 	}
-	saved, _, missing := p.unsavedKeys(ctx, KeysStep)
+	// A missing passphrase must not keep a cluster from being repaired either. status reports the keys until they are saved.
+	if err := p.Owner.PKI.UnlockKubernetesKeys(c.Name); err != nil {
+		p.Run.Report(engine.Warning, KeysStep, "", withHint("the keys of Kubernetes were not saved, because they are encrypted like the CA key", err))
+		return ctx.Err()
+	}
+	saved, _, missing := p.unsavedKeys(ctx, KeysStep, kubekeys.Load)
 	for _, v := range missing {
 		if err := saved.Save(ctx, p.Owner.PKI, v); err != nil {
 			return engine.Local(err)
@@ -89,6 +99,10 @@ func (p Plane) SaveKeys(ctx context.Context, changes []plan.Change) error {
 		p.Run.Changed(KeysStep, fmt.Sprintf("saved the keys of Kubernetes from %s in %s; copy or commit the certificate directory", v.Machine, filepath.Join(c.PKI.Dir, kubekeys.Folder(c))))
 	}
 	return ctx.Err()
+}
+
+func withHint(text string, err error) string {
+	return strings.TrimSuffix(fmt.Sprintf("%s: %v; %s", text, err, hint.Of(err)), "; ")
 }
 
 // MissingKeys returns a sentence for each kube-apiserver that cannot decrypt all values of a snapshot.

@@ -17,7 +17,7 @@ import (
 	"muster/templates/shellword"
 )
 
-// format is that of a saved version; docs/development/formats.md lists it.
+// format is that of a saved version; docs/development/formats.md lists it. Package pki wraps it in format 2 to encrypt it.
 const format = 1
 
 // ErrNone is returned by Files if no version is saved.
@@ -47,22 +47,37 @@ type Saved struct {
 	Current Set
 
 	cluster *inventory.Cluster
+	// fingerprinted is set if the versions have only the fingerprints of their files.
+	fingerprinted bool
+	// named has each version by its name in the certificate directory.
+	named map[string]Set
 	// listed are the versions in the folder, oldest first, and former those that the user has moved away.
 	listed, former []Set
 }
 
-// Load reads the versions of a cluster.
+// Load reads the versions of a cluster. Beside an encrypted CA key it needs the passphrase or the identity of that key.
 func Load(store *pki.Store, c *inventory.Cluster) (*Saved, error) {
-	files, err := store.KubernetesKeys(c.Name)
+	return load(&Saved{cluster: c}, store.KubernetesKeys)
+}
+
+// LoadFingerprints is Load for Compare and Plan alone. It needs no passphrase, which status and plan do not have.
+func LoadFingerprints(store *pki.Store, c *inventory.Cluster) (*Saved, error) {
+	return load(&Saved{cluster: c, fingerprinted: true}, store.KubernetesFingerprints)
+}
+
+func load(s *Saved, read func(cluster string) ([]pki.File, error)) (*Saved, error) {
+	c := s.cluster
+	files, err := read(c.Name)
 	if err != nil {
 		return nil, err
 	}
-	s := &Saved{cluster: c}
+	s.named = map[string]Set{}
 	for _, f := range files {
 		var version stored
 		switch err := json.Unmarshal(f.Content, &version); {
 		case version.Format > format:
-			return nil, hint.Add(fmt.Errorf("%s has format %d, and this release reads format %d", filepath.Join(c.PKI.Dir, f.Name), version.Format, format), "install the release that wrote the file")
+			cause := fmt.Errorf("%s has format %d, and this release reads up to format 2", filepath.Join(c.PKI.Dir, f.Name), version.Format)
+			return nil, hint.Add(cause, "install the release that wrote the file")
 		case err != nil || len(version.Files) == 0 || slices.ContainsFunc(version.Files.Names(), isUnknown):
 			return nil, hint.Add(fmt.Errorf("%s is damaged", filepath.Join(c.PKI.Dir, f.Name)), "restore the file from a copy, or move it out of the directory")
 		case path.Dir(f.Name) == Folder(c):
@@ -70,6 +85,7 @@ func Load(store *pki.Store, c *inventory.Cluster) (*Saved, error) {
 		default:
 			s.former = append(s.former, version.Files)
 		}
+		s.named[f.Name] = version.Files
 	}
 	return s, nil
 }
@@ -93,7 +109,17 @@ type Difference struct {
 }
 
 // Compare does not count a CA key that only the machine lacks.
-func (s *Saved) Compare(live Set) Difference {
+func (s *Saved) Compare(live Set) Difference { return s.compare(s.comparable(live)) }
+
+// comparable returns the files of a kube-apiserver in the form of the versions.
+func (s *Saved) comparable(live Set) Set {
+	if s.fingerprinted {
+		return live.fingerprints()
+	}
+	return live
+}
+
+func (s *Saved) compare(live Set) Difference {
 	live = live.completed(s.listed)
 	return Difference{
 		Changed: live.differences(s.Current.completed(s.listed)), Replaced: live.replaced(s.Current), First: s.Current == nil,
@@ -117,13 +143,15 @@ type Version struct {
 // becomes the current one again only if all machines were read, and all have it.
 func (s *Saved) Plan(live []Live, allRead bool) (missing []Version) {
 	others := slices.Clone(s.listed)
-	for _, l := range live {
-		others = append(others, l.Files)
+	live = slices.Clone(live)
+	for i := range live {
+		live[i].Files = s.comparable(live[i].Files)
+		others = append(others, live[i].Files)
 	}
 	agree := allRead && !slices.ContainsFunc(live, func(l Live) bool { return !l.Files.completed(others).equal(live[0].Files.completed(others)) })
 	for _, l := range live {
 		l.Files = l.Files.completed(others)
-		if d := s.Compare(l.Files); !d.Known || agree && len(d.Changed) > 0 && len(d.Replaced) == 0 {
+		if d := s.compare(l.Files); !d.Known || agree && len(d.Changed) > 0 && len(d.Replaced) == 0 {
 			missing = append(missing, Version{l, d})
 			s.add(l.Files)
 		}
@@ -131,8 +159,11 @@ func (s *Saved) Plan(live []Live, allRead bool) (missing []Version) {
 	return missing
 }
 
-// Save writes a version of Plan.
+// Save writes a version of Plan. It needs the result of Load.
 func (s *Saved) Save(ctx context.Context, store *pki.Store, v Version) error {
+	if s.fingerprinted {
+		return errors.New("save the keys of Kubernetes: only their fingerprints were loaded")
+	}
 	content, err := json.Marshal(stored{format, v.Files})
 	if err != nil {
 		return err

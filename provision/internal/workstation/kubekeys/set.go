@@ -4,12 +4,11 @@ package kubekeys
 
 import (
 	"bytes"
-	"crypto"
-	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"maps"
 	"slices"
+
+	"muster/pki/pemfile"
 )
 
 // The files of a Set. All but the last have kubeadm's names.
@@ -35,7 +34,7 @@ func (s Set) Add(name string, content []byte) error {
 		if _, err := parseConfiguration(content); err != nil {
 			return err
 		}
-	} else if len(publicKeys(content)) == 0 {
+	} else if len(pemfile.PublicKeys(content)) == 0 {
 		return errors.New("it has no key or certificate in PEM format")
 	}
 	if have := s[name]; len(have) > 0 && !bytes.HasSuffix(have, []byte("\n")) {
@@ -47,11 +46,26 @@ func (s Set) Add(name string, content []byte) error {
 
 // Offer takes a private key for each CA that it belongs to, and that has none yet.
 func (s Set) Offer(key []byte) {
+	if bytes.Contains(key, []byte("PRIVATE KEY-----")) {
+		s.take(key)
+	}
+}
+
+// take is Offer for a private key, or for its fingerprint.
+func (s Set) take(key []byte) {
 	for _, ca := range authorities {
-		if s[ca[1]] == nil && bytes.Contains(key, []byte("PRIVATE KEY-----")) && shareKey(s[ca[0]], key) {
+		if s[ca[1]] == nil && shareKey(s[ca[0]], key) {
 			s[ca[1]] = key
 		}
 	}
+}
+
+func (s Set) fingerprints() Set {
+	all := Set{}
+	for name, content := range s {
+		all[name] = pemfile.Fingerprint(content)
+	}
+	return all
 }
 
 // Names returns those of the files, sorted.
@@ -71,8 +85,8 @@ func (s Set) Keyless() (names []string) {
 func (s Set) completed(others []Set) Set {
 	s = maps.Clone(s)
 	for _, other := range others {
-		s.Offer(other[CAKey])
-		s.Offer(other[FrontProxyKey])
+		s.take(other[CAKey])
+		s.take(other[FrontProxyKey])
 	}
 	return s
 }
@@ -97,41 +111,6 @@ func (s Set) replaced(before Set) (names []string) {
 }
 
 func shareKey(a, b []byte) bool {
-	theirs := publicKeys(b)
-	return slices.ContainsFunc(publicKeys(a), func(key string) bool { return slices.Contains(theirs, key) })
-}
-
-// publicKeys returns those of the certificates and keys in a file, in DER format.
-func publicKeys(text []byte) (keys []string) {
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		if key, err := parseKey(block); err == nil {
-			if private, ok := key.(crypto.Signer); ok {
-				key = private.Public()
-			}
-			if der, err := x509.MarshalPKIXPublicKey(key); err == nil {
-				keys = append(keys, string(der))
-			}
-		}
-	}
-	return keys
-}
-
-func parseKey(block *pem.Block) (any, error) {
-	switch block.Type {
-	case "CERTIFICATE":
-		cert, err := x509.ParseCertificate(block.Bytes)
-		if err != nil {
-			return nil, err
-		}
-		return cert.PublicKey, nil
-	case "PUBLIC KEY":
-		return x509.ParsePKIXPublicKey(block.Bytes)
-	case "RSA PUBLIC KEY":
-		return x509.ParsePKCS1PublicKey(block.Bytes)
-	case "RSA PRIVATE KEY":
-		return x509.ParsePKCS1PrivateKey(block.Bytes)
-	case "EC PRIVATE KEY":
-		return x509.ParseECPrivateKey(block.Bytes)
-	}
-	return x509.ParsePKCS8PrivateKey(block.Bytes)
+	theirs := pemfile.PublicKeys(b)
+	return slices.ContainsFunc(pemfile.PublicKeys(a), func(key string) bool { return slices.Contains(theirs, key) })
 }

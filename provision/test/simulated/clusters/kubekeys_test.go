@@ -2,10 +2,12 @@ package clusters
 
 import (
 	"bytes"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -226,4 +228,82 @@ func TestRestoreNamesMissingKeys(t *testing.T) {
 	a.start("/user.slice/session-1.scope", "0")
 	a.install()
 	restores(`needs the encryption key "aesgcm:v1:old" (1 value; another key has the same name), which the kube-apiserver on cp lacks`)
+}
+
+// inPlaintext reports whether a saved version has the content of a file of Kubernetes.
+func (a apiServer) inPlaintext(content string) bool {
+	files, _ := filepath.Glob(filepath.Join(a.cluster.PKI.Dir, "kubernetes/test/*"))
+	return slices.ContainsFunc(files, func(file string) bool {
+		text, err := os.ReadFile(file)
+		a.must(err)
+		return bytes.Contains(text, []byte(base64.StdEncoding.EncodeToString([]byte(content))))
+	})
+}
+
+func TestKeysOfKubernetesAreEncryptedLikeTheCAKey(t *testing.T) {
+	t.Parallel()
+	a := apiServer{newLab(t, 1), 0}
+	a.mustApply()
+	a.start("/system.slice/kube-apiserver.service", "998")
+	key := a.install()
+	a.mustApply()
+	files, _ := filepath.Glob(filepath.Join(a.cluster.PKI.Dir, "kubernetes/test/*"))
+	plain, err := os.ReadFile(files[0])
+	a.must(err)
+	identity, _ := age.GenerateX25519Identity()
+	a.must(provision.Certificates(a.cluster, a.opts).EncryptKey(a.context(), []string{identity.Recipient().String()}, nil))
+	if a.inPlaintext(key) {
+		t.Error("encrypt-key has left the keys of Kubernetes in plaintext")
+	}
+	a.mustBeDone() // without the identity
+
+	a.must(os.WriteFile(files[0], plain, 0o600)) // as 0.11.0 has left it
+	a.statusSays("the saved keys of Kubernetes are not")
+	if changes := a.mustApply().Changes; changes != 1 || a.inPlaintext(key) {
+		t.Errorf("apply has not encrypted them: %q", a.events.texts(engine.Changed))
+	}
+	a.statusSays("")
+
+	a.encrypt("new")
+	a.mustApply()
+	if warnings := fmt.Sprint(a.events.texts(engine.Warning)); !strings.Contains(warnings, "were not saved") {
+		t.Errorf("without the identity, apply warns of %s", warnings)
+	}
+	a.opts.CAKeys.IdentityFile = filepath.Join(a.dir, "identity")
+	a.must(os.WriteFile(a.opts.CAKeys.IdentityFile, []byte(identity.String()), 0o600))
+	if changes := a.mustApply().Changes; changes != 1 || a.inPlaintext(key) || a.savedCAKey() != key {
+		t.Errorf("the new version is not saved, or not encrypted: %q", a.events.texts(engine.Changed))
+	}
+	a.mustBeDone()
+}
+
+func TestRemovedPersonKnowsTheKeysOfKubernetesAfterARotation(t *testing.T) {
+	t.Parallel()
+	a := apiServer{newLab(t, 1), 0}
+	bob, _ := age.GenerateX25519Identity()
+	carol, _ := age.GenerateX25519Identity()
+	a.load(a.recipients(bob.Recipient().String()))
+	a.mustApply()
+	a.start("/system.slice/kube-apiserver.service", "998")
+	a.install()
+	a.mustApply()
+	a.load(a.recipients())
+	a.mustApply()
+	a.write("comm", "other\n") // this process could not load a new CA
+	a.rotate(pki.Settled)
+	a.write("comm", "kube-apiserver\n")
+	a.load(a.recipients(carol.Recipient().String())) // every key file is written again
+	a.mustApply()
+	a.statusSays(`still in use: ca.key, sa.key, the encryption key "old"`)
+
+	a.write("root/encryption.yaml", "kind: EncryptionConfiguration\nresources: [{resources: [secrets], providers: [{identity: {}}]}]\n")
+	a.mustApply()
+	a.statusSays("still in use: ca.key, sa.key ")
+
+	folder := filepath.Join(a.cluster.PKI.Dir, "kubernetes/test")
+	a.must(exec.Command("sh", "-c", `mkdir "$0/former" && mv "$0"/*.key* "$0/former"`, folder).Run())
+	a.install()
+	a.write("root/encryption.yaml", "kind: EncryptionConfiguration\n")
+	a.mustApply()
+	a.statusSays("")
 }
