@@ -187,7 +187,9 @@ func (l *lab) mustHaveNoDrift() {
 	l.t.Helper()
 	s, ctx := l.state("status"), l.context()
 	defer s.Close()
-	s.Reporter = &recorder{t: l.t}
+	withoutHooks := *l.cluster
+	withoutHooks.Hooks = nil
+	s.Cluster, s.Reporter = &withoutHooks, &recorder{t: l.t}
 	unreachable := make([]error, len(s.Hosts))
 	for i, h := range s.Hosts {
 		unreachable[i] = engine.Connect(ctx, h)

@@ -289,9 +289,10 @@ func TestRemovedPersonKnowsTheKeysOfKubernetesAfterARotation(t *testing.T) {
 	a.mustApply()
 	a.load(a.recipients())
 	a.mustApply()
-	a.write("comm", "other\n") // this process could not load a new CA
+	process, stopped := a.hosts[0].Path("/proc/7"), a.hosts[0].Path("/stopped") // muster could not restart it
+	a.must(os.Rename(process, stopped))
 	a.rotate(pki.Settled)
-	a.write("comm", "kube-apiserver\n")
+	a.must(os.Rename(stopped, process))
 	a.load(a.recipients(carol.Recipient().String())) // every key file is written again
 	a.mustApply()
 	a.statusSays(`still in use: ca.key, sa.key, the encryption key "old"`)
