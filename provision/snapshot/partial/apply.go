@@ -40,13 +40,10 @@ func (p *Plan) Apply(ctx context.Context, store *Store, journal *Journal, settle
 	}
 	r := &Result{Overtaken: []string{}, DeletedAgain: []string{}}
 	for rest := p.Writes; len(rest) > 0; {
-		revisions, err := p.write(ctx, store, p.transaction(rest))
-		if err != nil {
-			err = fmt.Errorf("write %s: %w", keyname.Printable(rest[len(revisions)].Key), err)
-		}
-		err = cmp.Or(err, journal.append(0, r.count(rest, revisions, p.wanted)))
-		wave := rest[0].wave
-		if rest = rest[len(revisions):]; err == nil && len(rest) > 0 && rest[0].wave != wave {
+		batch := p.batch(rest)
+		revisions, err := p.writeBatch(ctx, store, batch)
+		err = cmp.Or(err, journal.append(0, r.count(batch, revisions, p.wanted)))
+		if rest = rest[len(batch):]; err == nil && len(rest) > 0 && rest[0].wave != batch[0].wave {
 			err = clock.Pause(ctx, settle)
 		}
 		if err != nil {
@@ -86,11 +83,15 @@ func (p *Plan) recheck(ctx context.Context, store *Store) error {
 	return fresh.Refusal()
 }
 
-// count adds the first writes to the result, and returns their entries for the journal.
-func (r *Result) count(writes []Write, revisions []int64, wanted versions) (entries []any) {
-	for i, revision := range revisions {
-		w := writes[i]
+// count adds the writes that have a revision to the result, and returns their entries for the journal. These
+// are in the order of their commits, because an undo takes the first entry for the beginning of the restore.
+func (r *Result) count(batch []Write, revisions map[string]int64, wanted versions) (entries []any) {
+	byRevision := func(a, b Write) int { return cmp.Compare(revisions[a.Key], revisions[b.Key]) }
+	for _, w := range slices.SortedStableFunc(slices.Values(batch), byRevision) {
+		revision, known := revisions[w.Key]
 		switch {
+		case !known:
+			continue
 		case revision == overtaken:
 			r.Overtaken = append(r.Overtaken, w.Key)
 			continue

@@ -1,6 +1,8 @@
 package partial
 
 import (
+	"bufio"
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -148,12 +150,13 @@ func (j *Journal) append(flags int, lines []any) error {
 	if err != nil {
 		return err
 	}
+	buffer := bufio.NewWriter(file)
 	for _, line := range lines {
 		if err == nil {
-			err = json.NewEncoder(file).Encode(line)
+			err = json.NewEncoder(buffer).Encode(line)
 		}
 	}
-	return errors.Join(err, file.Sync(), file.Close())
+	return errors.Join(cmp.Or(err, buffer.Flush()), file.Sync(), file.Close())
 }
 
 // ReadJournal also reads the journal of a restore that was killed.

@@ -12,7 +12,7 @@ import (
 type place struct {
 	wave, rank int
 	// family is the key of the first owner that is written too, or else the key itself. A family
-	// shares a transaction if it fits, so that a Deployment does not create another ReplicaSet.
+	// is sent at once if it fits into a batch, so that a Deployment does not create another ReplicaSet.
 	family string
 	depth  int
 }
@@ -57,6 +57,23 @@ func (p *Plan) firstPlace(key string) place {
 	return at
 }
 
+// prerequisites returns the wanted keys that must not be written later than a key.
+func (p *Plan) prerequisites(key string) []string {
+	v := p.wanted[key]
+	if v == nil { // an undo deletes it
+		return nil
+	}
+	required, _ := v.required()
+	keys := append([]string{required}, v.owners...)
+	if p.firstPlace(key).rank == encryptedClaimRank {
+		// The StatefulSet may own the claim. If that has an owner itself, the claim would come a wave too late.
+		keys = append(keys, slices.DeleteFunc(likelyStatefulSets(v.key), func(set string) bool {
+			return p.wanted[set] != nil && len(p.wanted[set].owners) > 0
+		})...)
+	}
+	return slices.DeleteFunc(keys, func(key string) bool { return p.wanted[key] == nil })
+}
+
 // order sets Writes.
 func (p *Plan) order() {
 	places := map[string]place{}
@@ -67,13 +84,8 @@ func (p *Plan) order() {
 		}
 		at, v := p.firstPlace(key), p.wanted[key]
 		places[key] = at // ends a cycle of owners
-		required, _ := v.required()
-		for _, earlier := range append([]string{required}, v.owners...) {
-			owner := p.wanted[earlier]
-			if owner == nil {
-				continue
-			}
-			after := placeOf(earlier)
+		for _, earlier := range p.prerequisites(key) {
+			owner, after := p.wanted[earlier], placeOf(earlier)
 			if after.depth++; len(owner.owners) > 0 || owner.encrypted() && p.present[v.key.NamespaceKey()] == nil {
 				after.wave++
 			}
@@ -96,24 +108,4 @@ func (p *Plan) order() {
 
 func (p *Plan) sortWrites() {
 	slices.SortStableFunc(p.Writes, func(a, b Write) int { return a.compare(b.place) })
-}
-
-// transaction returns the first of the writes that are made together.
-func (p *Plan) transaction(writes []Write) []Write {
-	size, boundary := 0, 0
-	for i, w := range writes {
-		if w.wave != writes[0].wave {
-			return writes[:i]
-		}
-		if i > 0 && w.family != writes[i-1].family {
-			boundary = i
-		}
-		if w.Action != Delete {
-			size += len(p.wanted[w.Key].value)
-		}
-		if i == txnKeys || i > 0 && size > txnBytes {
-			return writes[:cmp.Or(boundary, i)]
-		}
-	}
-	return writes
 }

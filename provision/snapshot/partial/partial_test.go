@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -127,7 +128,7 @@ func (c *cluster) has(want keys) {
 	}
 }
 
-// describe returns a line for each transaction, and for everything that the plan does not write.
+// describe returns a line for each batch, and for everything that the plan does not write.
 func describe(p *Plan, err error) string {
 	if err != nil {
 		return fmt.Sprintf("error: %v\nhint: %s", err, hint.Of(err))
@@ -135,7 +136,7 @@ func describe(p *Plan, err error) string {
 	var lines []string
 	for rest := p.Writes; len(rest) > 0; {
 		var writes []string
-		for _, w := range p.transaction(rest) {
+		for _, w := range p.batch(rest) {
 			writes = append(writes, w.Action+" "+w.Key)
 		}
 		lines, rest = append(lines, strings.Join(writes, ", ")), rest[len(writes):]
@@ -174,7 +175,7 @@ func TestPlan(t *testing.T) {
 				"/registry/namespaces/bank-2": "", "/registry/pods/bank-2/a": "", "/registry/pods/other/bank": "", "/registry/clusterroles/bank": "",
 				"/registry/example.com/bank/a": "", "/registry/example.com/bank/other/a": "", "/registry/example.com/tenants/bank": "", "/other/pods/bank/a": "",
 			},
-			want: "create example.com/widgets/bank/a, create services/endpoints/bank/a, create services/specs/bank/a\ncreate namespaces/bank\n.",
+			want: "create example.com/widgets/bank/a\ncreate services/endpoints/bank/a, create services/specs/bank/a\ncreate namespaces/bank\n.",
 		},
 		{
 			name: "owners come first and the namespace last", selection: bank, backup: workload,
@@ -330,7 +331,7 @@ func TestInterruptedRunIsRepeated(t *testing.T) {
 	t.Parallel()
 	c := start(t, nil)
 	all := keys{"/registry/namespaces/bank": object("bank")}
-	for i := range 2 * txnKeys {
+	for i := range 2 * batchKeys {
 		all[fmt.Sprint("/registry/secrets/bank/", i)] = object(fmt.Sprint(i))
 	}
 	c.put(all)
@@ -338,7 +339,13 @@ func TestInterruptedRunIsRepeated(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	member := c.store.members["a"]
-	c.store.members["a"] = intercepted{member, func() error { cancel(); return nil }}
+	var answered atomic.Int32
+	c.store.members["a"] = intercepted{member, func() error {
+		if answered.Add(1) == batchKeys {
+			cancel()
+		}
+		return nil
+	}}
 	if _, err := c.mustPlan(file, bank).Apply(ctx, c.store, nil, 0); err == nil || !strings.Contains(err.Error(), "after 64 of 129 keys") || hint.Of(err) == "" {
 		t.Fatalf("the interrupted run: %v", err)
 	}
@@ -347,7 +354,7 @@ func TestInterruptedRunIsRepeated(t *testing.T) {
 	c.store.hosts = []string{"a", "b"}
 	c.store.members = map[string]pb.KVClient{"a": intercepted{member, func() error { return rpctypes.ErrGRPCTimeout }}, "b": member}
 	r, err := c.mustPlan(file, bank).Apply(t.Context(), c.store, nil, 0)
-	if err != nil || r.Created != txnKeys+1 || r.Incomplete() != nil {
+	if err != nil || r.Created != batchKeys+1 || r.Incomplete() != nil {
 		t.Fatalf("the second run: %+v, %v", r, err)
 	}
 	c.has(all)

@@ -14,7 +14,7 @@ import (
 
 // Plan is what a restore will write. Its JSON form is stable, and has no values.
 type Plan struct {
-	// Writes are in the order in which they are made.
+	// Writes are in the order in which they are sent. Those of a batch can be committed in another one.
 	Writes []Write `json:"writes"`
 	// Changed are the keys that keep another value, because Overwrite is off.
 	Changed []string  `json:"changed"`
@@ -63,7 +63,7 @@ func NewPlan(ctx context.Context, source *Source, store *Store) (p *Plan, err er
 	if err != nil {
 		return nil, err
 	}
-	p.present, p.clusterID = newVersions(source.layout, found), store.clusterID
+	p.present, p.clusterID = newVersions(source.layout, found), store.clusterID()
 	for _, key := range source.selected.keys() {
 		if err := p.checkTerminating(key); err != nil {
 			return nil, err

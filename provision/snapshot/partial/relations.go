@@ -35,6 +35,15 @@ func likelyOwners(k kubeobject.Key) (keys []string) {
 	return keys
 }
 
+// likelyStatefulSets returns the keys of the StatefulSets that can have created a claim, which they name TEMPLATE-SET-ORDINAL.
+func likelyStatefulSets(claim kubeobject.Key) (keys []string) {
+	words := strings.Split(claim.Name, "-")
+	for first := 1; first < len(words)-1; first++ {
+		keys = append(keys, claim.Sibling("statefulsets", strings.Join(words[first:len(words)-1], "-")))
+	}
+	return keys
+}
+
 // linkOwners sets the owners of the dependents to keys of the candidates.
 func linkOwners(dependents, candidates versions) {
 	byUID := map[string]string{}

@@ -8,6 +8,8 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -23,11 +25,6 @@ import (
 )
 
 const (
-	// A transaction stays well below the default limits of 128 operations and 1.5 MiB, so that it
-	// delays other writes little.
-	txnKeys  = 64
-	txnBytes = 512 << 10
-
 	callTimeout = 30 * time.Second
 	// Every member is tried this often, which outlasts an election.
 	rounds     = 4
@@ -38,9 +35,15 @@ const (
 type Store struct {
 	hosts   []string
 	members map[string]pb.KVClient
-	// clusterID is known after the first response.
-	clusterID string
+	// current is the index of the host that has answered last.
+	current atomic.Int64
+	// cluster is the ID in the last response.
+	cluster atomic.Uint64
+	// largePut keeps two transactions from writing their shared owner without a comparison.
+	largePut sync.Mutex
 }
+
+func (s *Store) clusterID() string { return strconv.FormatUint(s.cluster.Load(), 16) }
 
 // NewStore returns the store behind the clients of some members, by the name of their host.
 func NewStore(clients map[string]*clientv3.Client) *Store {
@@ -54,21 +57,21 @@ func NewStore(clients map[string]*clientv3.Client) *Store {
 
 // txn sends a transaction, which must be safe to repeat.
 func (s *Store) txn(ctx context.Context, request *pb.TxnRequest) ([]*pb.ResponseOp, error) {
-	for try := 1; ; try++ {
-		host := s.hosts[0]
+	for try, at := 1, int(s.current.Load()); ; try, at = try+1, (at+1)%len(s.hosts) {
+		host := s.hosts[at]
 		call, cancel := context.WithTimeout(clientv3.WithRequireLeader(ctx), callTimeout)
 		response, err := s.members[host].Txn(call, request, grpc.MaxCallRecvMsgSize(math.MaxInt32))
 		cancel()
 		switch {
 		case err == nil:
-			s.clusterID = strconv.FormatUint(response.Header.ClusterId, 16)
+			s.current.Store(int64(at))
+			s.cluster.Store(response.Header.ClusterId)
 			return response.Responses, nil
 		case ctx.Err() != nil:
 			return nil, context.Cause(ctx)
 		case !passes(err) || try == rounds*len(s.hosts):
 			return nil, explain(host, err)
 		}
-		s.hosts = append(s.hosts[1:], host)
 		if try%len(s.hosts) == 0 {
 			if err := clock.Pause(ctx, roundPause); err != nil {
 				return nil, err
@@ -118,7 +121,7 @@ func rangeOp(r *pb.RangeRequest) *pb.RequestOp {
 
 // get returns those of the keys that exist.
 func (s *Store) get(ctx context.Context, keys []string) (found []*mvccpb.KeyValue, err error) {
-	for chunk := range slices.Chunk(keys, txnKeys) {
+	for chunk := range slices.Chunk(keys, batchKeys) {
 		var ops []*pb.RequestOp
 		for _, key := range chunk {
 			ops = append(ops, rangeOp(&pb.RangeRequest{Key: []byte(key)}))

@@ -85,7 +85,7 @@ func (r *removal) read(ctx context.Context, store *Store) error {
 	if err != nil {
 		return err
 	}
-	if r.clusterID = store.clusterID; len(keys) > 0 && r.clusterID != j.ClusterID {
+	if r.clusterID = store.clusterID(); len(keys) > 0 && r.clusterID != j.ClusterID {
 		return hint.Add(fmt.Errorf("%s is of the cluster ID %s, but this cluster has %s", j.Path, j.ClusterID, r.clusterID),
 			"pass the inventory of that cluster; after a restore of the whole cluster there is no undo")
 	}

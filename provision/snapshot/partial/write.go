@@ -5,10 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"sync"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
+	"muster/provision/base/keyname"
 	"muster/provision/hint"
 	"muster/templates/shellword"
 )
@@ -47,9 +50,41 @@ func (p *Plan) request(w Write) *pb.TxnRequest {
 // overtaken is the revision of a write that was not made.
 const overtaken = -1
 
-// write returns the revision of each write; after an error, those of the first writes. Each key has a
+// writeBatch returns the revision of each write by its key. After an error it lacks those whose outcome is unknown.
+func (p *Plan) writeBatch(ctx context.Context, store *Store, batch []Write) (map[string]int64, error) {
+	revisions := map[string]int64{}
+	for pending := slices.Clone(batch); len(pending) > 0; {
+		all := p.transactions(pending)
+		outcomes, failures := make([][]int64, len(all)), make([]error, len(all))
+		var inFlight sync.WaitGroup
+		for i, t := range all {
+			// A failure cancels no other transaction, because the journal needs its outcome.
+			inFlight.Go(func() { outcomes[i], failures[i] = p.write(ctx, store, t) })
+		}
+		inFlight.Wait()
+		var err error
+		for i, t := range all {
+			for at, revision := range outcomes[i] {
+				// A shared owner looks overtaken to a later transaction if its controller has written a status.
+				if earlier, known := revisions[t[at].Key]; !known || revision > earlier {
+					revisions[t[at].Key] = revision
+				}
+			}
+			if err == nil && failures[i] != nil {
+				err = fmt.Errorf("write %s: %w", keyname.Printable(t[len(outcomes[i])].Key), failures[i])
+			}
+		}
+		if err != nil {
+			return revisions, err
+		}
+		pending = slices.DeleteFunc(pending, func(w Write) bool { _, known := revisions[w.Key]; return known })
+	}
+	return revisions, nil
+}
+
+// write returns the revisions of the first writes: of all, unless one fails or is very large. Each key has a
 // transaction of its own within the common one, so that a changed key does not hold up the others.
-func (p *Plan) write(ctx context.Context, store *Store, writes []Write) (revisions []int64, err error) {
+func (p *Plan) write(ctx context.Context, store *Store, writes transaction) (revisions []int64, err error) {
 	var ops []*pb.RequestOp
 	for _, w := range writes {
 		ops = append(ops, &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: p.request(w)}})
@@ -92,6 +127,8 @@ func (p *Plan) outcome(w Write, found []*mvccpb.KeyValue) (revision int64) {
 // It tries the request with which a kube-apiserver creates a key. A larger value leaves no room for
 // a comparison, so the key is read before and after a plain put.
 func (s *Store) putLarge(ctx context.Context, key string, value []byte, seen int64) error {
+	s.largePut.Lock()
+	defer s.largePut.Unlock()
 	if _, err := s.txn(ctx, &pb.TxnRequest{Compare: unchanged(key, seen), Success: putOps(key, value)}); !errors.Is(err, errTooLarge) {
 		return err
 	}
@@ -100,9 +137,10 @@ func (s *Store) putLarge(ctx context.Context, key string, value []byte, seen int
 	}
 	call, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	put, err := s.members[s.hosts[0]].Put(call, &pb.PutRequest{Key: []byte(key), Value: value})
+	host := s.hosts[s.current.Load()]
+	put, err := s.members[host].Put(call, &pb.PutRequest{Key: []byte(key), Value: value})
 	if err != nil {
-		return explain(s.hosts[0], err)
+		return explain(host, err)
 	}
 	last, err := s.lastWrite(ctx, key, put.Header.Revision-1)
 	if err == nil && last > seen {
