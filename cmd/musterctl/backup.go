@@ -53,11 +53,11 @@ func newBackupCommand(out io.Writer) *cobra.Command {
 			ctx, stop := context.WithCancelCause(cmd.Context())
 			defer stop(nil)
 			if dataDir != "" {
-				floor, err := floorFor(ctx, place.Dir, percent, forMuster)
+				limits, err := limitsFor(ctx, place.Dir, percent, forMuster)
 				if err != nil {
 					return err
 				}
-				place.Progress = extendTimeout(room{place, origin.Cluster, sameDisk(dataDir, place.Dir), diskSpace, floor, out}.watch(stop))
+				place.Progress = extendTimeout(room{place, origin.Cluster, sameDisk(dataDir, place.Dir), diskSpace, limits, out}.watch(stop))
 			}
 			save := pemFiles{ca, cert, key}.saveBackup
 			if forMuster {
@@ -79,7 +79,7 @@ func newBackupCommand(out io.Writer) *cobra.Command {
 	f.StringVar(&recipient, "recipient", "", "age public key that encrypts the snapshot")
 	f.StringVar(&dataDir, "data-dir", "", "data directory of the member; with it, old snapshots are deleted to keep space free")
 	f.IntVar(&keep, "keep", 0, "number of snapshots to keep in the directory; 0 keeps all")
-	f.IntVar(&percent, "min-free-percent", diskroom.DefaultPercent, "share of the disk to keep free with --data-dir")
+	f.IntVar(&percent, "min-free-percent", diskroom.DefaultPercent, "with --data-dir, delete old snapshots to keep this share free")
 	f.BoolVar(&forMuster, "for-muster", false, "read the certificates from the input, log the progress, and print the manifest")
 	f.Lookup("for-muster").Hidden = true
 	return cmd

@@ -26,9 +26,14 @@ type room struct {
 	// besideData reports that the member has its data on the same file system.
 	besideData bool
 	space      func(dir string) (diskroom.Disk, error)
-	// floor returns the bytes that have to stay free.
-	floor func(diskroom.Disk) int64
-	out   io.Writer
+	limits     diskLimits
+	out        io.Writer
+}
+
+// diskLimits are the arguments of diskroom.Disk.Target. Without them, only the reserve stays free.
+type diskLimits struct {
+	percent     int
+	evictsBelow int64
 }
 
 func diskSpace(dir string) (diskroom.Disk, error) {
@@ -40,23 +45,22 @@ func diskSpace(dir string) (diskroom.Disk, error) {
 	return diskroom.Disk{Size: bytes(disk.Blocks), Used: bytes(disk.Blocks - disk.Bfree), Free: bytes(disk.Bavail)}, nil
 }
 
-// floorFor reads the settings of the kubelet each time, because the host may have become a node since the unit
+// limitsFor reads the settings of the kubelet each time, because the host may have become a node since the unit
 // was written. The temporary snapshot of a repair needs only the reserve.
-func floorFor(ctx context.Context, dir string, percent int, temporary bool) (func(diskroom.Disk) int64, error) {
+func limitsFor(ctx context.Context, dir string, percent int, temporary bool) (diskLimits, error) {
 	if temporary {
-		return diskroom.Disk.Reserve, nil
+		return diskLimits{}, nil
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("create a directory for snapshots: %w", err)
+		return diskLimits{}, fmt.Errorf("create a directory for snapshots: %w", err)
 	}
 	script := `df -Pk "$1" || exit` + "\n" + diskroom.KubeletFunctions + diskroom.EvictionScript + "exit 0"
 	output, err := exec.CommandContext(ctx, "/bin/sh", "-c", script, "sh", dir).Output()
 	if err != nil {
-		return nil, fmt.Errorf("read the disk of %s and the limits of the kubelet: %w", dir, err)
+		return diskLimits{}, fmt.Errorf("read the disk of %s and the limits of the kubelet: %w", dir, err)
 	}
 	disk, _ := diskroom.ParseDisk(string(output)) // a kubelet watches no file system without a size
-	limit := diskroom.EvictsBelow(string(output), disk)
-	return func(d diskroom.Disk) int64 { return d.Floor(percent, limit) }, nil
+	return diskLimits{percent, diskroom.EvictsBelow(string(output), disk)}, nil
 }
 
 // sameDisk is true in doubt.
@@ -82,9 +86,9 @@ func (r room) watch(stop func(error)) func(done, total int64) {
 // scheduledName spares the snapshots that a person has named.
 var scheduledName = regexp.MustCompile(`-\d{8}T\d{6}Z-r\d+\.db(\.age)?$`)
 
-// makeFor deletes the oldest snapshots until the rest of the new one fits. It keeps the newest, and
-// deletes none if that would not be enough. Beside the data, the snapshots also take no more space
-// than they leave, and leave enough for the member to receive its store again.
+// makeFor deletes the oldest snapshots until the rest of the new one leaves the target free, but keeps the newest.
+// It fails, and deletes none, only if the floor cannot stay free. Beside the data, the snapshots also take no more
+// space than they leave, and leave enough for the member to receive its store again.
 func (r room) makeFor(done, total int64) error {
 	disk, err := r.space(r.place.Dir)
 	if err != nil {
@@ -95,7 +99,7 @@ func (r room) makeFor(done, total int64) error {
 		return err
 	}
 	old = slices.DeleteFunc(old, func(m snapshot.Manifest) bool { return !scheduledName.MatchString(m.File) })
-	limits := diskroom.Room{Floor: r.floor(disk)}
+	limits := diskroom.Room{Floor: disk.Floor(r.limits.evictsBelow)}
 	if r.besideData {
 		limits.Reserve = disk.Reserve()
 	}
@@ -103,11 +107,12 @@ func (r room) makeFor(done, total int64) error {
 	if r.place.Recipient != "" { // the encrypted file is a copy
 		left -= total
 	}
+	target := max(floor, disk.Target(r.limits.percent, r.limits.evictsBelow))
 	taken, keep := total, len(old)
 	for _, m := range old {
 		taken += m.Size
 	}
-	for ; keep > 1 && (left < floor || r.besideData && left < taken); keep-- {
+	for ; keep > 1 && (left < target || r.besideData && left < taken); keep-- {
 		left, taken = left+old[keep-1].Size, taken-old[keep-1].Size
 	}
 	if left < floor {

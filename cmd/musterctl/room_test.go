@@ -21,15 +21,21 @@ func TestSnapshotsLeaveRoom(t *testing.T) {
 		free       int64
 		besideData bool
 		recipient  string
+		limits     diskLimits
 		kept       int
 		fails      bool
 	}{
-		"plenty":                  {1000, true, "", 8, false},
-		"no more than they leave": {800, true, "", 7, false},
-		"a disk of their own":     {600, false, "", 8, false},
-		"the encrypted copy":      {600, false, "age1", 7, false},
-		"room for the store":      {100, true, "", 2, false},
-		"the newest one stays":    {0, true, "age1", 8, true},
+		"plenty":                       {1000, true, "", diskLimits{}, 8, false},
+		"no more than they leave":      {800, true, "", diskLimits{}, 7, false},
+		"a disk of their own":          {600, false, "", diskLimits{}, 8, false},
+		"the encrypted copy":           {600, false, "age1", diskLimits{}, 7, false},
+		"room for the store":           {100, true, "", diskLimits{}, 2, false},
+		"the newest one stays":         {0, true, "age1", diskLimits{}, 8, true},
+		"the share limits the number":  {600, false, "", diskLimits{percent: 40}, 5, false},
+		"the share stops no snapshot":  {600, false, "", diskLimits{percent: 90}, 1, false},
+		"a margin above the kubelet":   {900, false, "", diskLimits{evictsBelow: 800}, 7, false},
+		"the margin stops no snapshot": {200, false, "", diskLimits{evictsBelow: 800}, 1, false},
+		"the limit of the kubelet":     {199, false, "", diskLimits{evictsBelow: 800}, 8, true},
 	} {
 		dir := t.TempDir()
 		for i := range 8 {
@@ -42,8 +48,10 @@ func TestSnapshotsLeaveRoom(t *testing.T) {
 			}
 		}
 		var stopped error
-		space := func(string) (diskroom.Disk, error) { return diskroom.Disk{Size: disk, Free: c.free}, nil }
-		r := room{snapshot.Place{Dir: dir, Recipient: c.recipient}, "c", c.besideData, space, diskroom.Disk.Reserve, io.Discard}
+		space := func(string) (diskroom.Disk, error) {
+			return diskroom.Disk{Size: disk, Used: disk - c.free, Free: c.free}, nil
+		}
+		r := room{snapshot.Place{Dir: dir, Recipient: c.recipient}, "c", c.besideData, space, c.limits, io.Discard}
 		r.watch(func(err error) { stopped = err })(0, size)
 		left, err := snapshot.List(dir, "c")
 		if err != nil || len(left) != c.kept || left[0].Time.Unix() != 7 || (stopped != nil) != c.fails {

@@ -1,7 +1,6 @@
 package collector
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -18,8 +17,7 @@ func snapshotRoomOf(output string, b *inventory.Backup, disk, ofData diskroom.Di
 	if disk.Size == 0 {
 		return nil
 	}
-	percent := int(*cmp.Or(b.MinFreePercent, new(inventory.Percent(diskroom.DefaultPercent))))
-	room := diskroom.Room{Free: disk.Free, Floor: disk.Floor(percent, diskroom.EvictsBelow(output, disk)), Encrypted: b.Recipient != ""}
+	room := diskroom.Room{Free: disk.Free, Floor: disk.Floor(diskroom.EvictsBelow(output, disk)), Encrypted: b.Recipient != ""}
 	if disk.Is(ofData) {
 		room.Reserve = disk.Reserve()
 	}

@@ -32,7 +32,7 @@ type Pressure struct {
 
 func bytesText(n int64) string { return humanize.IBytes(uint64(n)) }
 
-// diskPressure warns 3% of the disk before the kubelet evicts. Scheduled snapshots stay further away.
+// diskPressure warns 3% of the disk before the kubelet evicts. A host deletes its older snapshots before that.
 func (d *diagnosis) diskPressure() {
 	for _, h := range d.hosts {
 		for _, p := range h.Surroundings.Pressure {
@@ -68,7 +68,7 @@ func (d *diagnosis) snapshotRoom() {
 			Where: h.Name, Code: NoSnapshotRoom, Warning: true, Needs: DiskSpace, Next: status,
 			What: fmt.Sprintf("%s has no room for the scheduled snapshots: each needs %s, the disk has %s free, and %s must stay free",
 				room.Dir, bytesText(size), bytesText(room.Free), bytesText(room.MustStay(size))),
-			Remedy: "free disk space, or set backup.directory to a larger disk, or lower backup.minFreePercent",
+			Remedy: "free disk space, or set backup.directory to a larger disk",
 		})
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"strconv"
 )
 
-// DefaultPercent is the share of their disk that scheduled snapshots leave free.
+// DefaultPercent is the share of their disk that a host keeps free by deleting older snapshots.
 const DefaultPercent = 20
 
 // Disk is a file system. Used and Free together lack the blocks that are reserved for root.
@@ -38,14 +38,17 @@ func ParseDisk(output string) (_ Disk, known bool) {
 // Reserve returns the bytes that any snapshot leaves free: 1 GiB, or a quarter of a small disk.
 func (d Disk) Reserve() int64 { return min(1<<30, d.Size/4) }
 
-// Floor returns the bytes that scheduled snapshots leave free. Above the limit of a kubelet, that includes
-// a twentieth of the disk for the images and logs of the pods.
-func (d Disk) Floor(percent int, evictsBelow int64) int64 {
-	floor := max(d.Reserve(), (d.Used+d.Free)/100*int64(percent))
+// Floor returns the bytes that a new snapshot has to leave free. evictsBelow is the limit of a kubelet, or 0.
+func (d Disk) Floor(evictsBelow int64) int64 { return max(d.Reserve(), evictsBelow) }
+
+// Target returns the free bytes for which a host deletes older snapshots. Above the limit of a kubelet, that includes a twentieth
+// of the disk for the images and logs of the pods. It stops no new snapshot, because a kubelet lets images take 80 to 85% of a disk.
+func (d Disk) Target(percent int, evictsBelow int64) int64 {
+	share := (d.Used + d.Free) / 100 * int64(percent)
 	if evictsBelow > 0 {
-		return max(floor, evictsBelow+d.Size/20)
+		return max(share, evictsBelow+d.Size/20)
 	}
-	return floor
+	return share
 }
 
 // Room is the place of the scheduled snapshots of a cluster.

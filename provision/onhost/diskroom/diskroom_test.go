@@ -1,6 +1,14 @@
 package diskroom
 
-import "testing"
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
 
 func TestEvictsBelow(t *testing.T) {
 	const (
@@ -18,7 +26,6 @@ func TestEvictsBelow(t *testing.T) {
 		"a quantity":                 {"kubelet", `{"evictionHard": {"nodefs.available": "250Ki"}}`, root, 250},
 		"one signal turns off all":   {"kubelet", "evictionHard: {memory.available: 1Mi}", root, 0},
 		"unless they are merged":     {"kubelet", "evictionHard: {memory.available: 1Mi}\nmergeDefaultEvictionSettings: true", root, 150},
-		"a drop-in":                  {"kubelet", "evictionHard: {nodefs.available: 30%}\n---\nevictionHard: {nodefs.available: 5%}\n", root, 50},
 		"a soft threshold":           {"kubelet", "evictionSoft: {imagefs.available: 25%}", root, 250},
 		"a flag":                     {"kubelet --eviction-hard=memory.available<1Mi,nodefs.available<40%", "evictionHard: {}", root, 400},
 		"the whole disk is no limit": {"kubelet", "evictionHard: {nodefs.available: 100%}", root, 0},
@@ -35,22 +42,59 @@ func TestEvictsBelow(t *testing.T) {
 	}
 }
 
-func TestFloorAndFitting(t *testing.T) {
+func TestDefaultsPrecedeDropIns(t *testing.T) {
+	const memory, merge = "evictionHard: {memory.available: 1Mi}\n", "mergeDefaultEvictionSettings: true\n"
+	for name, c := range map[string]struct {
+		file, dropIn, flags string
+		kib                 int64
+	}{
+		"a drop-in keeps the defaults":   {"", memory, "", 150},
+		"it replaces one of them":        {"", "evictionHard: {imagefs.available: 5%}", "", 100},
+		"it removes one":                 {"", "evictionHard: {imagefs.available: null}", "", 100},
+		"it removes all":                 {"", "evictionHard: null", "", 0},
+		"it replaces that of the file":   {"evictionHard: {nodefs.available: 30%}", "evictionHard: {nodefs.available: 5%}", "", 50},
+		"it is too late for a merge":     {memory, merge, "", 0},
+		"a flag is too late for a merge": {merge, "", "--eviction-hard=memory.available<1Mi", 0},
+		"a repeated flag":                {"", "", "--eviction-hard=nodefs.available<40% --eviction-hard=memory.available<1Mi", 400},
+	} {
+		dir := t.TempDir()
+		dropIns := filepath.Join(dir, "kubelet.conf.d")
+		err := errors.Join(os.Mkdir(dropIns, 0o700), os.WriteFile(filepath.Join(dropIns, "10.conf"), []byte(c.dropIn), 0o600),
+			os.WriteFile(filepath.Join(dir, "config.yaml"), []byte(c.file), 0o600))
+		if err != nil {
+			t.Fatal(err)
+		}
+		const df = "/dev/sda1 1000 800 200 80% /"
+		host := fmt.Sprintf("image_flags() { echo 'kubelet --config-dir %s %s'; }\ndf() { echo '%s'; }\n", dropIns, c.flags, df)
+		script := strings.ReplaceAll(KubeletFunctions+host+EvictionScript, "/var/lib/kubelet", dir)
+		output, err := exec.CommandContext(t.Context(), "sh", "-c", script).Output()
+		disk, _ := ParseDisk(df)
+		if got := EvictsBelow(string(output), disk); err != nil || got != c.kib<<10 {
+			t.Errorf("%s: %d KiB, want %d; %v", name, got>>10, c.kib, err)
+		}
+	}
+}
+
+func TestFloorAndTarget(t *testing.T) {
 	const gib = 1 << 30
 	for name, c := range map[string]struct {
 		used, free, evicts, present int64 // GiB, of a disk with 100
-		fitting                     int64 // snapshots of 1 GiB
+		fitting, target             int64 // snapshots of 1 GiB, and GiB
 	}{
-		"a fifth stays":               {70, 30, 0, 0, 10},
-		"present ones are replaced":   {80, 20, 0, 5, 5},
-		"not even one":                {83, 17, 0, 0, 0},
-		"the kubelet needs more":      {60, 40, 30, 0, 5},
-		"reserved blocks do not take": {20, 30, 0, 0, 20},
+		"only the reserve has to stay": {82, 18, 0, 0, 17, 20},
+		"and the limit of the kubelet": {82, 18, 15, 0, 3, 20},
+		"present ones are replaced":    {85, 15, 15, 5, 5, 20},
+		"not even one":                 {85, 15, 15, 0, 0, 20},
+		"the kubelet needs more":       {60, 40, 30, 0, 10, 35},
+		"reserved blocks do not take":  {20, 30, 0, 0, 29, 10},
 	} {
 		disk := Disk{Size: 100 * gib, Used: c.used * gib, Free: c.free * gib}
-		room := Room{Free: disk.Free, Floor: disk.Floor(DefaultPercent, c.evicts*gib)}
+		room := Room{Free: disk.Free, Floor: disk.Floor(c.evicts * gib)}
 		if got := room.Fitting(gib, c.present*gib); got != c.fitting {
 			t.Errorf("%s: %d snapshots fit, want %d", name, got, c.fitting)
+		}
+		if got := disk.Target(DefaultPercent, c.evicts*gib); got != c.target*gib {
+			t.Errorf("%s: the target is %d bytes, want %d GiB", name, got, c.target)
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 //
 //	image_flags           its command line, or the flags that kubeadm has written
 //	image_settings FLAGS  its configuration files, the one that takes precedence last
+//	image_dropins DIR     those in a directory of drop-ins
 //	image_root FLAGS      its root directory
 //
 //go:embed scripts/kubelet.sh
@@ -35,44 +36,54 @@ func EvictsBelow(output string, disk Disk) (limit int64) {
 		title, text, _ := strings.Cut(part, "\n")
 		parts[title] = text
 	}
-	for _, thresholds := range thresholdsOf(parts["eviction-flags"], parts["eviction-settings"]) {
+	for _, set := range thresholdsOf(parts["eviction-flags"], parts["eviction-settings"], parts["eviction-drop-ins"]) {
 		for _, name := range []string{"nodefs", "imagefs"} {
-			if watched, known := ParseDisk(parts[name]); known && watched.Is(disk) {
-				limit = max(limit, bytesOf(thresholds[name+".available"], disk.Size))
+			threshold := set[name+".available"]
+			if watched, known := ParseDisk(parts[name]); known && watched.Is(disk) && threshold != nil {
+				limit = max(limit, bytesOf(*threshold, disk.Size))
 			}
 		}
 	}
 	return limit
 }
 
-// thresholdsOf returns the hard and the soft thresholds. Any hard one that is set turns the other defaults off.
-func thresholdsOf(flags, configuration string) []map[string]string {
+// thresholds are by signal. A nil value is the null with which a drop-in removes one.
+type thresholds map[string]*string
+
+// thresholdsOf returns the hard and the soft thresholds. It takes the steps of the kubelet: the configuration file gets
+// the defaults, then the drop-ins are merged signal by signal, and then a flag replaces all thresholds of its kind.
+func thresholdsOf(flags, file, dropIns string) []thresholds {
 	var settings struct {
-		Hard  map[string]string `yaml:"evictionHard"`
-		Soft  map[string]string `yaml:"evictionSoft"`
-		Merge bool              `yaml:"mergeDefaultEvictionSettings"`
+		Hard  thresholds `yaml:"evictionHard"`
+		Soft  thresholds `yaml:"evictionSoft"`
+		Merge bool       `yaml:"mergeDefaultEvictionSettings"`
 	}
-	for document := range strings.SplitSeq(configuration, "\n---\n") {
-		_ = yaml.Unmarshal([]byte(document), &settings) // with such an error the kubelet does not start
+	merge := func(documents string) {
+		for document := range strings.SplitSeq(documents, "\n---\n") {
+			_ = yaml.Unmarshal([]byte(document), &settings) // with such an error the kubelet does not start
+		}
 	}
+	merge(file)
+	if settings.Hard == nil || settings.Merge {
+		defaults := thresholds{"nodefs.available": new("10%"), "imagefs.available": new("15%")}
+		maps.Copy(defaults, settings.Hard)
+		settings.Hard = defaults
+	}
+	merge(dropIns)
+	ofFlags := map[string]thresholds{}
 	for _, flag := range evictionFlag.FindAllStringSubmatch(flags, -1) {
-		set := map[string]string{}
+		kind := flag[1]
+		if ofFlags[kind] == nil { // a repeated flag adds to the first
+			ofFlags[kind] = thresholds{}
+		}
 		for threshold := range strings.SplitSeq(flag[2], ",") {
 			signal, value, _ := strings.Cut(threshold, "<")
-			set[signal] = value
-		}
-		if flag[1] == "hard" {
-			settings.Hard = set
-		} else {
-			settings.Soft = set
+			ofFlags[kind][signal] = &value
 		}
 	}
-	hard := map[string]string{}
-	if settings.Hard == nil || settings.Merge {
-		hard["nodefs.available"], hard["imagefs.available"] = "10%", "15%"
-	}
-	maps.Copy(hard, settings.Hard)
-	return []map[string]string{hard, settings.Soft}
+	all := map[string]thresholds{"hard": settings.Hard, "soft": settings.Soft}
+	maps.Copy(all, ofFlags)
+	return []thresholds{all["hard"], all["soft"]}
 }
 
 // bytesOf reads a share or a quantity. The kubelet takes 100% for no threshold.
@@ -83,6 +94,6 @@ func bytesOf(threshold string, size int64) int64 {
 		}
 		return 0
 	}
-	bytes, _ := humanize.ParseBytes(threshold) // 0 for a signal without a threshold
+	bytes, _ := humanize.ParseBytes(threshold) // with such an error the kubelet does not start
 	return int64(bytes)
 }

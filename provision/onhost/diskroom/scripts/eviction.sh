@@ -7,7 +7,10 @@ eviction_rules() (
 	[ -d /var/lib/kubelet ] && flags=$(image_flags) && [ -n "$flags" ] || exit 0
 	printf '\nmuster eviction-flags\n%s\n' "$flags"
 	printf '\nmuster eviction-settings\n'
-	image_settings "$flags"
+	image_settings "$flags --config-dir="
+	printf '\nmuster eviction-drop-ins\n'
+	dropins=$(echo "$flags" | grep -oE -e '--config-dir[= ][^ "]+' | tail -n 1)
+	[ -z "$dropins" ] || image_dropins "${dropins#--config-dir?}"
 	root=$(image_root "$flags")
 	printf '\nmuster nodefs\n'
 	eviction_disk "$root"

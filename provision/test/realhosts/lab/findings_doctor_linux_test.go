@@ -44,10 +44,11 @@ func doctorRows() []row {
 			s.run(regexp.MustCompile("muster certs renew.*").FindString(f.Remedy))
 		},
 	}, {
-		code:  "no-snapshot-room",
-		cause: func(s *scene) { s.edit("backup: {", "backup: {minFreePercent: 90, "); s.run("muster apply") },
-		says:  "lower backup.minFreePercent",
-		fix:   applyBase,
+		code: "no-snapshot-room",
+		// 275 MiB stay free: less than the reserve of this disk, and too much for system-disk-full.
+		cause: onHost(1, "mount -t tmpfs -o size=1150m,mode=0700 small /var/backups/muster; fallocate -l 875M /var/backups/muster/ballast"),
+		says:  "set backup.directory",
+		fix:   fixOnHost(1, "umount /var/backups/muster"),
 	}, {
 		code: "no-remote-backup", by: "doctor",
 		cause: func(s *scene) { s.edit("backup: .*", "backup: {schedule: daily}"); s.run("muster apply") },
