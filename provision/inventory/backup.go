@@ -30,8 +30,8 @@ type Backup struct {
 	Directory string `yaml:"directory,omitempty" json:"directory,omitempty"`
 	// Keep is how many snapshots to keep in the directory. Defaults to 14.
 	Keep int `yaml:"keep,omitempty" json:"keep,omitempty"`
-	// MinFreePercent is the share of their disk that the snapshots leave free, from 0 to 90; with practice, 0 by default. They leave more
-	// if a kubelet needs it. Defaults to 20.
+	// MinFreePercent is the share of the disk that a host keeps free by deleting its oldest snapshots, from 0 to 90; with practice, 0 by
+	// default. It never stops a new snapshot. Defaults to 20.
 	MinFreePercent *Percent `yaml:"minFreePercent,omitempty" json:"minFreePercent,omitempty"`
 	// To is where the leader writes a continuous backup: s3://BUCKET/PREFIX, or the
 	// absolute path of a directory that all hosts share. Each cluster needs a

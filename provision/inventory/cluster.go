@@ -165,7 +165,7 @@ type SSH struct {
 	// User is the user to log in as. muster uses sudo or doas if it is not
 	// root.
 	User string `yaml:"user,omitempty" json:"user,omitempty"`
-	// Port is the SSH port, from 1 to 65535; 0 means not set.
+	// Port is the SSH port, from 1 to 65535.
 	Port int `yaml:"port,omitempty" json:"port,omitempty"`
 	// IdentityFile is the path of a private key on the workstation. "~/" is
 	// the home directory; other relative paths start at the directory of the

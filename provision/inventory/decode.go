@@ -184,8 +184,10 @@ func (d *document) text(n *yaml.Node, field string, into encoding.TextUnmarshale
 	}
 }
 
-// integer decodes a number that is not 0: zero stands for "not given" from here
-// on.
+// mayBeZero are the numbers for which 0 is a value or the default.
+var mayBeZero = []string{"backup.minFreePercent", "backup.keepDaily", "backup.keepMonthly"}
+
+// integer refuses 0 for any other number, where it stands for "not given" from here on.
 func (d *document) integer(n *yaml.Node, field string, v reflect.Value) {
 	s, ok := d.scalar(n, field)
 	if !ok {
@@ -199,7 +201,7 @@ func (d *document) integer(n *yaml.Node, field string, v reflect.Value) {
 	case i == 0 && strings.HasSuffix(strings.ToLower(field), "port"):
 		d.unreadable(n, field, "0 is not a port", "write a number from 1 to 65535, or remove the line")
 		return
-	case i == 0:
+	case i == 0 && !slices.Contains(mayBeZero, field):
 		d.unreadable(n, field, "is 0", "write 1 or more, or remove the line")
 		return
 	}

@@ -71,6 +71,13 @@ func schema(t *testing.T) []byte {
 		{Type: "string", Description: "IP address or name of the machine."},
 		{Ref: "#/$defs/APIServer"},
 	}}
+	for _, field := range mayBeZero {
+		number, ok := s.Definitions["Backup"].Properties.Get(strings.TrimPrefix(field, "backup."))
+		if !ok {
+			t.Fatalf("the types have changed: there is no %s", field)
+		}
+		number.OneOf[0].Minimum = "0"
+	}
 	text, err := json.MarshalIndent(s, "", "  ")
 	if err != nil {
 		t.Fatal(err)
