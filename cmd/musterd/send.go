@@ -37,6 +37,7 @@ const sendHelp = `usage: musterd send [flags] DIR URL
 send copies the newest snapshot that musterctl backup has saved in DIR to the backup
 location at URL, unless another host has just sent one, and deletes old snapshots there.
 It leaves the result in DIR, for muster status. The scheduled snapshots of an etcd use it.
+After a failed upload it sends the same snapshot again only after a back-off of up to an hour.
 
   --cluster NAME      name of the cluster
   --host NAME         name of this host, whose snapshots it sends
@@ -153,6 +154,9 @@ func (o sendOptions) sendAndRecord(ctx context.Context, file string, last report
 		_ = os.Remove(filepath.Join(o.dir, report.SentFile(o.Name, ""))) // of 0.10.0; muster prefers the new file
 	}
 	switch {
+	case result.Error != "" && time.Now().Before(result.RetryAt):
+		next := result.RetryAt.Format(time.RFC3339)
+		return result, hint.Add(fmt.Errorf("send the snapshot to %s: %s; next attempt after %s", result.To, result.Error, next), "%s", result.Hint)
 	case result.Error != "":
 		return result, hint.Add(fmt.Errorf("send the snapshot to %s: %s", result.To, result.Error), "%s", result.Hint)
 	case result.Own != "":

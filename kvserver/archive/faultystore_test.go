@@ -53,6 +53,7 @@ const (
 	refusesKeys     fault = "takes the keys for expired"
 	writeOnce       fault = "refuses to overwrite and to delete"
 	hangs           fault = "answers nothing"
+	archived        fault = "has moved the snapshots to an archive storage class"
 )
 
 var faults = []fault{
@@ -133,6 +134,8 @@ func (s *faultyStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		f == refusesReads && r.Method == http.MethodGet && len(query) == 0,
 		f == leavesUploads && query.Has("uploadId") && r.Method != http.MethodPut:
 		refuse(http.StatusForbidden, "AccessDenied")
+	case f == archived && r.Method == http.MethodGet && strings.Contains(name, "/snapshot-"):
+		refuse(http.StatusForbidden, "InvalidObjectState")
 	case (f == full || f == leavesEmpty || f == leavesHalf) && completes:
 		if content, _ := io.ReadAll(r.Body); f != full {
 			content = content[:map[any]int{leavesHalf: len(content) / 2}[f]]

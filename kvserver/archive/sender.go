@@ -22,6 +22,8 @@ const (
 	keptSnapshots = 3
 	// sendPause is how long the location may move no byte.
 	sendPause = time.Minute
+	// The back-off doubles with each failed upload. It begins with the time after which systemd repeats the sender anyway.
+	firstBackoff, longestBackoff = 30 * time.Second, time.Hour
 )
 
 // Sender sends the scheduled snapshot of an etcd to a place. Every host has one, and they agree through the place.
@@ -51,7 +53,12 @@ type Scheduled struct {
 }
 
 // Send returns what the place has afterwards, or why that is not the snapshot. last is the previous result on this host.
+// During the back-off after a failed upload of the same snapshot, it sends no request and returns last.
 func (s Sender) Send(ctx context.Context, snapshot Scheduled, last report.Sent) report.Sent {
+	wait := time.Until(last.RetryAt) // longer than any back-off if the clock was wrong
+	if last.Tried.Equal(snapshot.Time) && wait > 0 && wait <= longestBackoff {
+		return last
+	}
 	run := sending{Sender: s, snapshot: snapshot, lastOwn: last.Own}
 	run.result = report.Sent{ClusterID: snapshot.ClusterID, Tried: snapshot.Time, At: time.Now().UTC()}
 	if last.ClusterID == snapshot.ClusterID { // a place that does not answer still has it
@@ -66,8 +73,21 @@ func (s Sender) Send(ctx context.Context, snapshot Scheduled, last report.Sent) 
 		if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) { // the store advises a restart, which only a member needs
 			run.result.Hint = "mount the file system that all hosts share at " + s.Place.URL + ", and make it writable for the user of the member"
 		}
+		// A failure before the upload costs one request, so the snapshot leaves the host as soon as the location is back.
+		if run.result.FailedUploads = last.FailedUploads; run.tried != "" {
+			run.result.FailedUploads++
+			run.result.RetryAt = time.Now().UTC().Add(uploadBackoff(run.result.FailedUploads))
+		}
 	}
 	return run.result
+}
+
+func uploadBackoff(failedUploads int) time.Duration {
+	pause := firstBackoff
+	for ; failedUploads > 1 && pause < longestBackoff; failedUploads-- {
+		pause *= 2
+	}
+	return min(pause, longestBackoff)
 }
 
 // Look corrects the last result by what the place lists now: somebody may have deleted objects, or changed the keys.

@@ -55,7 +55,13 @@ func (s *senders) send(host int, at time.Time) report.Sent {
 	return s.sendWith(s.t.Context(), host, at)
 }
 
+// sendWith is an attempt after any back-off.
 func (s *senders) sendWith(ctx context.Context, host int, at time.Time) report.Sent {
+	s.last[host].RetryAt = time.Time{}
+	return s.sendNow(ctx, host, at)
+}
+
+func (s *senders) sendNow(ctx context.Context, host int, at time.Time) report.Sent {
 	sender := archive.Sender{
 		Place: s.place, Keep: 4 * time.Hour, Window: 10 * time.Minute, Progress: func() {},
 		Revision: func(context.Context) (int64, error) { return s.revision, nil },

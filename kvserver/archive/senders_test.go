@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"muster/kvserver/archive"
+	"muster/kvserver/hint"
 	"muster/kvserver/report"
 	"muster/kvserver/test/support/randomtest"
 )
@@ -112,5 +114,48 @@ func TestBucketThatReplacesNothing(t *testing.T) {
 	s.expect("c1.1: 6 up to 16")
 	if sent := s.last[0]; sent.Error != "" || !strings.HasPrefix(sent.Warning, "delete ") {
 		t.Errorf("the result is %+v", sent)
+	}
+}
+
+func TestFailedUploadsBackOff(t *testing.T) {
+	t.Parallel()
+	s := newSenders(t)
+	at := s.clock.Now()
+	s.store.fault.Store(refusesKeys)
+	if sent := s.send(0, at); sent.Error == "" || !sent.RetryAt.IsZero() {
+		t.Fatalf("a failure before the upload: %+v", sent)
+	}
+	s.store.fault.Store(refusesSnapshot)
+	for _, seconds := range []time.Duration{30, 60, 120, 240, 480, 960, 1920, 3600, 3600} {
+		sent := s.send(0, at)
+		if failed := sent.RetryAt.Add(-seconds * time.Second); failed.Before(sent.At) || failed.After(time.Now()) {
+			t.Fatalf("the back-off is not %d s: %+v", seconds, sent)
+		}
+	}
+	s.store.fault.Store(healthy)
+	waiting, requests := s.last[0], s.store.requests.Load()
+	if sent := s.sendNow(t.Context(), 0, at); sent != waiting || s.store.requests.Load() != requests {
+		t.Fatalf("an attempt during the back-off: %+v", sent)
+	}
+
+	s.last[1] = waiting
+	s.last[1].RetryAt = time.Now().Add(24 * time.Hour)
+	if sent := s.sendNow(t.Context(), 1, at); sent.Error != "" {
+		t.Errorf("the back-off of a clock that was wrong: %+v", sent)
+	}
+	s.revision++
+	if sent := s.sendNow(t.Context(), 0, at.Add(time.Hour)); sent.Own == "" || sent.FailedUploads != 0 || !sent.RetryAt.IsZero() {
+		t.Errorf("the next snapshot: %+v", sent)
+	}
+}
+
+func TestArchivedSnapshotNamesItsStorageClass(t *testing.T) {
+	t.Parallel()
+	s := newSenders(t)
+	s.period(0)
+	s.store.fault.Store(archived)
+	_, err := archive.Point{}.Save(t.Context(), s.open(), filepath.Join(t.TempDir(), "state.db"), nil)
+	if !strings.Contains(hint.Of(err), "archive storage class") {
+		t.Errorf("%v\nhint: %s", err, hint.Of(err))
 	}
 }

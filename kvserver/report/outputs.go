@@ -98,6 +98,9 @@ type Sent struct {
 	Error   string `json:"error,omitempty"`
 	Hint    string `json:"hint,omitempty"`
 	Warning string `json:"warning,omitempty"`
+	// FailedUploads counts the uploads that have failed since the last success. The snapshot of Tried is not sent again before RetryAt.
+	FailedUploads int       `json:"failedUploads,omitempty"`
+	RetryAt       time.Time `json:"retryAt,omitzero"`
 	// Unlisted says why musterd send --look cannot list the location. It is never in the file.
 	Unlisted string `json:"unlisted,omitempty"`
 }

@@ -39,6 +39,9 @@ func explain(err error) error {
 		return hint.Add(unavailable{err}, "put new keys into the credentials file and run muster apply; without such a file, check the role and the clock of the machine")
 	case "AccessDenied":
 		return hint.Add(err, "check the keys, and give them the bucket policy of docs/backup-restore.md")
+	case "InvalidObjectState":
+		return hint.Add(err, "the object is in an archive storage class: restore it with aws s3api restore-object, "+
+			"and exclude the backup location from the rule that archives objects")
 	case "RequestTimeTooSkewed":
 		return hint.Add(unavailable{err}, "correct the clock of this machine")
 	case "AuthorizationHeaderMalformed", "InvalidRegion", "PermanentRedirect", "IllegalLocationConstraintException":
