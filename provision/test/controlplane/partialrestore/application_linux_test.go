@@ -19,7 +19,10 @@ const (
 // path returns the URL of a resource. Each namespace has a group of its own for widgets.
 func path(namespace, resource string) string {
 	const apps = "apis/apps"
-	group := map[string]string{"deployments": apps, "replicasets": apps, "statefulsets": apps, "jobs": "apis/batch", "widgets": "apis/" + namespace + ".test"}[resource]
+	group := map[string]string{
+		"deployments": apps, "replicasets": apps, "statefulsets": apps, "controllerrevisions": apps, "jobs": "apis/batch",
+		"endpointslices": "apis/discovery.k8s.io", "widgets": "apis/" + namespace + ".test",
+	}[resource]
 	return "/" + cmp.Or(group, "api") + "/v1/namespaces/" + namespace + "/" + resource
 }
 

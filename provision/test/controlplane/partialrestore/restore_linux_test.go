@@ -131,11 +131,14 @@ type episode struct {
 // run is the outcome of a restore.
 type run struct {
 	Plan struct {
-		Writes, LeftOut []struct{ Key, Action string }
+		Writes, LeftOut []write
 	}
-	code    int
-	wayBack string
+	Overtaken []string
+	code      int
+	wayBack   string
 }
+
+type write struct{ Key, Action string }
 
 func (e *episode) accident(t *testing.T) {
 	e.create(t, path(e.namespace, "widgets"), `{apiVersion: %s.test/v1, kind: Widget, metadata: {name: orphan, ownerReferences: [{apiVersion: v1, kind: Secret, name: gone, uid: gone}]}}`, e.namespace)
@@ -232,6 +235,8 @@ func (e *episode) remember(t *testing.T) {
 func (e *episode) paste(t *testing.T, command string) {
 	var stdout, stderr string
 	var code int
+	watchers := e.watch(t)
+	defer watchers.stop()
 	eventually(t, "the snapshots of other seeds", func() bool {
 		stdout, stderr, code = e.shell(t, command+" --yes -o json")
 		return !strings.Contains(stderr, "another process is saving a snapshot")
@@ -242,10 +247,12 @@ func (e *episode) paste(t *testing.T, command string) {
 		return
 	}
 	r := run{code: code, wayBack: printedCommand.FindString(stderr)}
-	if json.NewDecoder(strings.NewReader(stdout)).Decode(&r) != nil || !strings.Contains(stdout, `"kind":"result"`) {
+	lines := json.NewDecoder(strings.NewReader(stdout)) // the plan and the result
+	if lines.Decode(&r) != nil || lines.Decode(&r) != nil || !strings.Contains(stdout, `"kind":"result"`) {
 		t.Fatal("the command has no result")
 	}
 	t.Logf("%d writes, %d left out, exit code %d", len(r.Plan.Writes), len(r.Plan.LeftOut), code)
+	watchers.checkEvents(t, r)
 	e.runs = append(e.runs, r)
 }
 
@@ -290,7 +297,7 @@ func (e *episode) checkContent(t *testing.T, before, now object) {
 func (e *episode) checkUndone(t *testing.T) {
 	keys, last := e.keys(t), e.runs[len(e.runs)-1]
 	for _, w := range e.runs[0].Plan.Writes {
-		named := slices.ContainsFunc(last.Plan.LeftOut, func(left struct{ Key, Action string }) bool { return left.Key == w.Key })
+		named := slices.ContainsFunc(last.Plan.LeftOut, func(left write) bool { return left.Key == w.Key })
 		if slices.Contains(keys, w.Key) && !named {
 			t.Errorf("%s exists after the way back", w.Key)
 		}
