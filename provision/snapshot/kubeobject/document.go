@@ -43,8 +43,9 @@ func parseDocument(value []byte, unmarshal func([]byte, any) error) Object {
 	meta := stored.Metadata
 	o := Object{UID: meta.UID, Owners: meta.OwnerReferences, Deleting: meta.DeletionTimestamp != "", APIVersion: stored.APIVersion}
 	var builtIn struct {
-		Type   string
-		Status struct {
+		Type     string
+		Revision uint64
+		Status   struct {
 			Phase      string
 			Conditions []condition
 		}
@@ -80,6 +81,10 @@ func parseDocument(value []byte, unmarshal func([]byte, any) error) Object {
 		o.Claim, o.Retained = spec.ClaimRef, spec.PersistentVolumeReclaimPolicy == "Retain"
 	case "v1 Secret":
 		o.Account = account(builtIn.Type, meta.Annotations)
+	case "apps/v1 ReplicaSet":
+		o.Rollout = rolloutOf(meta.Annotations)
+	case "apps/v1 ControllerRevision":
+		o.Rollout = builtIn.Revision
 	case "apps/v1 StatefulSet":
 		o.Replicas, o.DeletesClaims = spec.Replicas, spec.PersistentVolumeClaimRetentionPolicy.WhenScaled == "Delete"
 	case "apiextensions.k8s.io/v1 CustomResourceDefinition", "apiextensions.k8s.io/v1beta1 CustomResourceDefinition":

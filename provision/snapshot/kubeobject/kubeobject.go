@@ -34,6 +34,8 @@ type Object struct {
 	// DeletesClaims reports that a StatefulSet deletes the claims of Pods beyond its Replicas.
 	Replicas      uint64
 	DeletesClaims bool
+	// Rollout is the number of a ReplicaSet or ControllerRevision among those of its owner. The current one has the highest.
+	Rollout uint64
 	// Selects reports a Service with a selector.
 	Selects bool
 	// Unfinished reports a Job, or a Pod that runs to an end, which has neither succeeded nor failed.
@@ -149,18 +151,33 @@ func parseProtobuf(envelope message) Object {
 		o.Claim = Reference{string(claim.field(namespace)), string(claim.field(name)), string(claim.field(uid))}
 		o.Retained = string(object.field(spec).field(reclaimPolicy)) == "Retain"
 	case "v1 Secret":
-		const secretType, annotations, key, value = 3, 12, 1, 2
-		all := map[string]string{}
-		for _, entry := range meta.fields(annotations) {
-			all[string(entry.field(key))] = string(entry.field(value))
-		}
-		o.Account = account(string(object.field(secretType)), all)
+		const secretType = 3
+		o.Account = account(string(object.field(secretType)), annotationsOf(meta))
+	case "apps/v1 ReplicaSet":
+		o.Rollout = rolloutOf(annotationsOf(meta))
+	case "apps/v1 ControllerRevision":
+		const revision = 3
+		o.Rollout, _ = protowire.ConsumeVarint(object.field(revision))
 	case "apps/v1 StatefulSet":
 		const replicas, retentionPolicy, whenScaled = 1, 10, 2
 		o.Replicas, _ = protowire.ConsumeVarint(object.field(spec).field(replicas))
 		o.DeletesClaims = string(object.field(spec).field(retentionPolicy).field(whenScaled)) == "Delete"
 	}
 	return o
+}
+
+func annotationsOf(meta message) map[string]string {
+	const annotations, key, value = 12, 1, 2
+	all := map[string]string{}
+	for _, entry := range meta.fields(annotations) {
+		all[string(entry.field(key))] = string(entry.field(value))
+	}
+	return all
+}
+
+func rolloutOf(annotations map[string]string) uint64 {
+	number, _ := strconv.ParseUint(annotations["deployment.kubernetes.io/revision"], 10, 64) // 0 without a Deployment
+	return number
 }
 
 func serviceAddresses(spec message) []string {

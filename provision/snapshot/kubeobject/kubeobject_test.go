@@ -54,6 +54,17 @@ func TestParse(t *testing.T) {
 	}
 }
 
+func TestRollout(t *testing.T) {
+	for kind, object := range map[string]string{
+		"ReplicaSet":         text(1, text(12, text(1, "deployment.kubernetes.io/revision"), text(2, "12"))),
+		"ControllerRevision": number(3, 12),
+	} {
+		if got := Parse([]byte("k8s\x00" + text(1, text(1, "apps/v1"), text(2, kind)) + text(2, object))); got.Rollout != 12 {
+			t.Errorf("%s: %+v", kind, got)
+		}
+	}
+}
+
 func TestReserve(t *testing.T) {
 	for addresses, want := range map[string]string{"30000-32767": "\x02\x01", "10.96.0.0/12": "\x05", "fd00::/108": "\x03", "1-2": "\x01"} {
 		table := func(bits string) string {

@@ -22,6 +22,7 @@ type Result struct {
 	Reset   int `json:"reset"`
 	Deleted int `json:"deleted,omitempty"`
 	// Overtaken keys were written by another client after the plan was made, and keep that write.
+	// The volume of such a claim, and the token of such a ServiceAccount, count as well.
 	Overtaken []string `json:"overtaken"`
 	// DeletedAgain keys were restored, and then deleted, usually by a controller.
 	DeletedAgain []string `json:"deletedAgain"`
@@ -39,9 +40,10 @@ func (p *Plan) Apply(ctx context.Context, store *Store, journal *Journal, settle
 		return nil, err
 	}
 	r := &Result{Overtaken: []string{}, DeletedAgain: []string{}}
+	revisions := map[string]int64{}
 	for rest := p.Writes; len(rest) > 0; {
 		batch := p.batch(rest)
-		revisions, err := p.writeBatch(ctx, store, batch)
+		err := p.writeBatch(ctx, store, batch, revisions)
 		err = cmp.Or(err, journal.append(0, r.count(batch, revisions, p.wanted)))
 		if rest = rest[len(batch):]; err == nil && len(rest) > 0 && rest[0].wave != batch[0].wave {
 			err = clock.Pause(ctx, settle)

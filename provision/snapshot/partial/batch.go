@@ -67,7 +67,8 @@ func (p *Plan) repeatsResource(t transaction) bool {
 
 // transactions divides a batch into transactions that can be committed in any order. Each one contains the prerequisites
 // of its keys: the first commit writes a shared owner, and its comparison fails in the others. To wait for the owner instead
-// would give its controller a round trip in which to create the dependents again.
+// would give its controller a round trip in which to create the dependents again. An owner is never written without its
+// current ReplicaSet or ControllerRevision, which the controller creates within milliseconds.
 //
 // A write is left for the next call if it has the resource of a prerequisite, or exceeds inFlightBytes. The first one never is.
 func (p *Plan) transactions(batch []Write) (all []transaction) {
@@ -76,6 +77,9 @@ func (p *Plan) transactions(batch []Write) (all []transaction) {
 		var own transaction
 		for _, key := range p.prerequisites(w.Key) {
 			own = own.with(needs[key]...) // empty for a key of an earlier batch, and at the end of a cycle
+			if len(needs[key]) > 0 {
+				own = own.with(needs[p.current[key]]...)
+			}
 		}
 		own = own.with(w)
 		if needs[w.Key] = own; p.repeatsResource(own) {

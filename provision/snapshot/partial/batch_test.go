@@ -89,13 +89,24 @@ func TestEachEventOfAWatchHasItsOwnRevision(t *testing.T) {
 func TestTransactionsContainTheirPrerequisites(t *testing.T) {
 	t.Parallel()
 	const ns = "namespaces/n"
+	replicaSet := func(uid string, rollout int) string {
+		return fmt.Sprintf(`{"apiVersion":"apps/v1","kind":"ReplicaSet","metadata":{"uid":%q,"ownerReferences":[{"name":"web","uid":"web"}],`+
+			`"annotations":{"deployment.kubernetes.io/revision":"%d"}}}`, uid, rollout)
+	}
+	revision := func(uid string, rollout int) string {
+		return fmt.Sprintf(`{"apiVersion":"apps/v1","kind":"ControllerRevision","revision":%d,%s`, rollout, object(uid, "db")[1:])
+	}
 	c := start(t, nil)
 	for want, backup := range map[string]keys{
-		"web r1 | web r2": {"deployments/n/web": object("web"), "replicasets/n/r1": object("r1", "web"), "replicasets/n/r2": object("r2", "web")},
+		"web r2": {
+			"deployments/n/web": object("web"), "replicasets/n/r1": replicaSet("r1", 9), "replicasets/n/r2": replicaSet("r2", 10),
+			"replicasets/n/r3": replicaSet("r3", 1),
+		},
 		"w m s1 | w s2": {
 			"a.b/ws/n/w": object("w"), "configmaps/n/m": object("m", "w"), "secrets/n/s1": object("s1", "w"), "secrets/n/s2": object("s2", "w"),
 		},
-		"db c1 | db c2": {
+		"db v1 c1 | db v1 c2": {
+			"controllerrevisions/n/v1": revision("v1", 3), "controllerrevisions/n/v2": revision("v2", 2),
 			"statefulsets/n/db": object("db"), "persistentvolumeclaims/n/c1": object("c1", "db"), "persistentvolumeclaims/n/c2": object("c2", "db"),
 		},
 		"c v":                {"persistentvolumeclaims/n/c": claim("c", "v"), "persistentvolumes/v": volume("c")},
@@ -164,24 +175,52 @@ func (m reversed) Txn(ctx context.Context, r *pb.TxnRequest, options ...grpc.Cal
 
 func TestSharedOwnerIsWrittenOnce(t *testing.T) {
 	t.Parallel()
-	const web, r1, r2, other = "/registry/deployments/n/web", "/registry/replicasets/n/r1", "/registry/replicasets/n/r2", "/registry/roles/n/a"
+	const web, s1, s2, other = "/registry/deployments/n/web", "/registry/secrets/n/s1", "/registry/secrets/n/s2", "/registry/services/specs/n/a"
 	c := start(t, nil)
-	c.put(keys{web: object("web"), r1: object("r1", "web"), r2: object("r2", "web"), other: object("a")})
+	c.put(keys{web: object("web"), s1: object("s1", "web"), s2: object("s2", "web"), other: object("a")})
 	p, member := c.mustPlan(c.saveAndEmpty(), Selection{Prefixes: []string{"/"}}), c.store.members["a"]
 	c.store.members["a"] = reverse(member, func(key string) (err error) {
-		if key == r2 { // the controller is faster than the second transaction
+		if key == s2 { // the controller is faster than the second transaction
 			_, err = c.client.Put(t.Context(), web, `{"status":{},`+object("web")[1:])
 		}
 		return err
-	}, r1, r2, other)
+	}, s1, s2, other)
 	var undo func() *Plan
 	revisions := c.revisionsOf(func() { undo = c.apply(p) })
-	if len(revisions[web]) != 2 || revisions[web][0] != revisions[r2][0] || revisions[r1][0] < revisions[web][1] {
+	if len(revisions[web]) != 2 || revisions[web][0] != revisions[s2][0] || revisions[s1][0] < revisions[web][1] {
 		t.Errorf("the revisions: %v", revisions)
 	}
 	c.store.members["a"] = member
 	c.apply(undo())
 	c.has(keys{})
+}
+
+func TestVolumeOfAnOvertakenClaimIsNotWritten(t *testing.T) {
+	t.Parallel()
+	const set, pvc, pv = "statefulsets/n/db", "persistentvolumeclaims/n/c", "persistentvolumes/v"
+	c := start(t, nil)
+	c.change(keys{set: object("db"), pvc: object("c", "db"), pv: volume("c")})
+	p := c.mustPlan(c.saveAndEmpty(), Selection{Prefixes: []string{"/"}})
+	empty := keys{pvc: object("c#2")}
+	c.store.members["a"] = preceded{c.store.members["a"], sync.OnceFunc(func() { c.change(empty) })}
+	r, err := p.Apply(t.Context(), c.store, nil, 0)
+	if err != nil || len(r.Overtaken) != 2 {
+		t.Errorf("%+v, %v", r, err)
+	}
+	c.has(inRegistry(keys{set: object("db"), pvc: empty[pvc]}))
+}
+
+// preceded is a member on which another client acts before each write.
+type preceded struct {
+	pb.KVClient
+	before func()
+}
+
+func (m preceded) Txn(ctx context.Context, r *pb.TxnRequest, options ...grpc.CallOption) (*pb.TxnResponse, error) {
+	if r.Success[0].GetRequestTxn() != nil {
+		m.before()
+	}
+	return m.KVClient.Txn(ctx, r, options...)
 }
 
 func TestFailedTransactionLeavesTheOthersInTheJournal(t *testing.T) {

@@ -12,13 +12,16 @@ import (
 type place struct {
 	wave, rank int
 	// family is the key of the first owner that is written too, or else the key itself. A family
-	// is sent at once if it fits into a batch, so that a Deployment does not create another ReplicaSet.
+	// shares a batch if it fits, so that the controller of the owner does not create the dependents again.
 	family string
 	depth  int
+	// siblingRank is -1 for a value of Plan.current, which follows its owner directly.
+	siblingRank int
 }
 
 func (a place) compare(b place) int {
-	return cmp.Or(cmp.Compare(a.wave, b.wave), cmp.Compare(a.rank, b.rank), strings.Compare(a.family, b.family), cmp.Compare(a.depth, b.depth))
+	return cmp.Or(cmp.Compare(a.wave, b.wave), cmp.Compare(a.rank, b.rank), strings.Compare(a.family, b.family),
+		cmp.Compare(a.depth, b.depth), cmp.Compare(a.siblingRank, b.siblingRank))
 }
 
 // The waves before and after those of owners and their dependents, which begin with 0.
@@ -74,8 +77,24 @@ func (p *Plan) prerequisites(key string) []string {
 	return slices.DeleteFunc(keys, func(key string) bool { return p.wanted[key] == nil })
 }
 
+// findCurrent sets current. Of encrypted objects it takes the one that was created last, which is wrong only after a rollback.
+func (p *Plan) findCurrent() {
+	p.current = map[string]string{}
+	for _, key := range p.wanted.keys() {
+		v := p.wanted[key]
+		if v.key.Resource != "replicasets" && v.key.Resource != "controllerrevisions" || len(v.owners) == 0 {
+			continue
+		}
+		other := p.wanted[p.current[v.owners[0]]]
+		if other == nil || cmp.Or(cmp.Compare(v.Rollout, other.Rollout), cmp.Compare(v.created, other.created)) > 0 {
+			p.current[v.owners[0]] = key
+		}
+	}
+}
+
 // order sets Writes.
 func (p *Plan) order() {
+	p.findCurrent()
 	places := map[string]place{}
 	var placeOf func(key string) place
 	placeOf = func(key string) place {
@@ -100,6 +119,9 @@ func (p *Plan) order() {
 		w := Write{Key: key, Action: Create, place: placeOf(key)}
 		if p.present[key] != nil {
 			w.Action = Reset
+		}
+		if owners := p.wanted[key].owners; len(owners) > 0 && p.current[owners[0]] == key {
+			w.siblingRank = -1
 		}
 		p.Writes = append(p.Writes, w)
 	}

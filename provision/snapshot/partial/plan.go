@@ -31,7 +31,9 @@ type Plan struct {
 	// present has the selected and the consulted keys of the cluster, as the plan has seen them.
 	present versions
 	// wanted are the keys to create or reset.
-	wanted    versions
+	wanted versions
+	// current has the wanted ReplicaSet or ControllerRevision of the latest rollout, by the key of its owner.
+	current   map[string]string
 	clusterID string
 }
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -50,10 +49,9 @@ func (p *Plan) request(w Write) *pb.TxnRequest {
 // overtaken is the revision of a write that was not made.
 const overtaken = -1
 
-// writeBatch returns the revision of each write by its key. After an error it lacks those whose outcome is unknown.
-func (p *Plan) writeBatch(ctx context.Context, store *Store, batch []Write) (map[string]int64, error) {
-	revisions := map[string]int64{}
-	for pending := slices.Clone(batch); len(pending) > 0; {
+// writeBatch adds the revision of each write to those of the earlier batches. After an error, some outcomes are unknown.
+func (p *Plan) writeBatch(ctx context.Context, store *Store, batch []Write, revisions map[string]int64) error {
+	for pending := p.pending(batch, revisions); len(pending) > 0; pending = p.pending(pending, revisions) {
 		all := p.transactions(pending)
 		outcomes, failures := make([][]int64, len(all)), make([]error, len(all))
 		var inFlight sync.WaitGroup
@@ -75,11 +73,28 @@ func (p *Plan) writeBatch(ctx context.Context, store *Store, batch []Write) (map
 			}
 		}
 		if err != nil {
-			return revisions, err
+			return err
 		}
-		pending = slices.DeleteFunc(pending, func(w Write) bool { _, known := revisions[w.Key]; return known })
 	}
-	return revisions, nil
+	return nil
+}
+
+// pending returns the writes without a revision. It gives up a volume whose claim another client has created first,
+// because Kubernetes would delete it with its data, and likewise a token.
+func (p *Plan) pending(writes []Write, revisions map[string]int64) (rest []Write) {
+	for _, w := range writes {
+		if _, known := revisions[w.Key]; known {
+			continue
+		}
+		if w.Action != Delete {
+			if required, _ := p.wanted[w.Key].required(); revisions[required] == overtaken && p.present[required] == nil {
+				revisions[w.Key] = overtaken
+				continue
+			}
+		}
+		rest = append(rest, w)
+	}
+	return rest
 }
 
 // write returns the revisions of the first writes: of all, unless one fails or is very large. Each key has a
