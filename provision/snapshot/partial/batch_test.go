@@ -90,8 +90,8 @@ func TestTransactionsContainTheirPrerequisites(t *testing.T) {
 	t.Parallel()
 	const ns = "namespaces/n"
 	replicaSet := func(uid string, rollout int) string {
-		return fmt.Sprintf(`{"apiVersion":"apps/v1","kind":"ReplicaSet","metadata":{"uid":%q,"ownerReferences":[{"name":"web","uid":"web"}],`+
-			`"annotations":{"deployment.kubernetes.io/revision":"%d"}}}`, uid, rollout)
+		return fmt.Sprintf(`{"apiVersion":"apps/v1","kind":"ReplicaSet","metadata":{"uid":%q,`+
+			`"ownerReferences":[{"name":"web","uid":"web"}],"annotations":{"deployment.kubernetes.io/revision":"%d"}}}`, uid, rollout)
 	}
 	revision := func(uid string, rollout int) string {
 		return fmt.Sprintf(`{"apiVersion":"apps/v1","kind":"ControllerRevision","revision":%d,%s`, rollout, object(uid, "db")[1:])
@@ -103,11 +103,13 @@ func TestTransactionsContainTheirPrerequisites(t *testing.T) {
 			"replicasets/n/r3": replicaSet("r3", 1),
 		},
 		"w m s1 | w s2": {
-			"a.b/ws/n/w": object("w"), "configmaps/n/m": object("m", "w"), "secrets/n/s1": object("s1", "w"), "secrets/n/s2": object("s2", "w"),
+			"a.b/ws/n/w": object("w"), "configmaps/n/m": object("m", "w"),
+			"secrets/n/s1": object("s1", "w"), "secrets/n/s2": object("s2", "w"),
 		},
 		"db v1 c1 | db v1 c2": {
 			"controllerrevisions/n/v1": revision("v1", 3), "controllerrevisions/n/v2": revision("v2", 2),
-			"statefulsets/n/db": object("db"), "persistentvolumeclaims/n/c1": object("c1", "db"), "persistentvolumeclaims/n/c2": object("c2", "db"),
+			"statefulsets/n/db":           object("db"),
+			"persistentvolumeclaims/n/c1": object("c1", "db"), "persistentvolumeclaims/n/c2": object("c2", "db"),
 		},
 		"c v":                {"persistentvolumeclaims/n/c": claim("c", "v"), "persistentvolumes/v": volume("c")},
 		"m | d m s":          {"configmaps/n/m": object("m"), "deployments/n/d": object("d"), "secrets/n/s": object("s", "m", "d")},
@@ -175,7 +177,8 @@ func (m reversed) Txn(ctx context.Context, r *pb.TxnRequest, options ...grpc.Cal
 
 func TestSharedOwnerIsWrittenOnce(t *testing.T) {
 	t.Parallel()
-	const web, s1, s2, other = "/registry/deployments/n/web", "/registry/secrets/n/s1", "/registry/secrets/n/s2", "/registry/services/specs/n/a"
+	const web, other = "/registry/deployments/n/web", "/registry/services/specs/n/a"
+	const s1, s2 = "/registry/secrets/n/s1", "/registry/secrets/n/s2"
 	c := start(t, nil)
 	c.put(keys{web: object("web"), s1: object("s1", "web"), s2: object("s2", "web"), other: object("a")})
 	p, member := c.mustPlan(c.saveAndEmpty(), Selection{Prefixes: []string{"/"}}), c.store.members["a"]

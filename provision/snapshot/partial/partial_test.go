@@ -175,7 +175,8 @@ func TestPlan(t *testing.T) {
 				"/registry/namespaces/bank-2": "", "/registry/pods/bank-2/a": "", "/registry/pods/other/bank": "", "/registry/clusterroles/bank": "",
 				"/registry/example.com/bank/a": "", "/registry/example.com/bank/other/a": "", "/registry/example.com/tenants/bank": "", "/other/pods/bank/a": "",
 			},
-			want: "create example.com/widgets/bank/a\ncreate services/endpoints/bank/a, create services/specs/bank/a\ncreate namespaces/bank\n.",
+			want: "create example.com/widgets/bank/a\n" +
+				"create services/endpoints/bank/a, create services/specs/bank/a\ncreate namespaces/bank\n.",
 		},
 		{
 			name: "owners come first and the namespace last", selection: bank, backup: workload,
