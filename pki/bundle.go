@@ -117,5 +117,6 @@ func (s Spec) check() error {
 // tidy reports whether a file name is one that muster puts, or leaves behind,
 // in a PKI directory that has no CA yet.
 func tidy(entry os.DirEntry) bool {
-	return slices.Contains([]string{hostsDir, kubernetesDir, gitignore, lockFile, caRecipients}, entry.Name()) || isTemporary(entry.Name())
+	own := []string{hostsDir, kubernetesDir, MembersDir, gitignore, lockFile, caRecipients}
+	return slices.Contains(own, entry.Name()) || isTemporary(entry.Name())
 }

@@ -82,6 +82,12 @@ func (d directory) open() error {
 	if err := d.keepKeysOutOfGit(hasCA); err != nil {
 		return fmt.Errorf("keep the certificate directory out of git: %w", err)
 	}
+	// The folder tells the certificates of an interrupted first apply from those of a cluster that an earlier release has created.
+	if !d.has(hostsDir) {
+		if err := MakeMembersDir(d.root); err != nil {
+			return fmt.Errorf("create the certificate directory: %w", err)
+		}
+	}
 	return syncDir(filepath.Dir(d.root))
 }
 

@@ -209,7 +209,9 @@ drwx------ hosts/controller-2
 -rw-r--r-- hosts/controller-2/peer.crt
 -rw------- hosts/controller-2/peer.key
 -rw-r--r-- hosts/controller-2/server.crt
--rw------- hosts/controller-2/server.key`
+-rw------- hosts/controller-2/server.key
+drwx------ members
+-rw-r--r-- members/.gitignore`
 	if s := strings.Join(got, "\n"); s != want {
 		t.Errorf("the directory holds\n%s\nwant\n%s", s, want)
 	}

@@ -271,7 +271,7 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 			return nil, s.Changes(), withJournals(ctx, s.Run, err)
 		}
 	}
-	s.RememberKubernetes(s.Readings)
+	s.RememberKubernetes(ctx, s.Readings)
 	warnOfRivals(s)
 	warnOfClearSnapshots(s)
 	if err := endRestore(ctx, s); err != nil {

@@ -81,7 +81,9 @@ func runRenewal(ctx context.Context, cluster *inventory.Cluster, o Options, whic
 	if err := incomplete(ctx, s); err != nil {
 		return nil, err
 	}
-	noteRenewalRun(cluster, o)
+	if !o.ByHand {
+		s.RememberRenewal(ctx)
+	}
 	phase, err := r.PKI.Rotation(ctx)
 	if err != nil {
 		return nil, err
@@ -138,7 +140,7 @@ func renew(ctx context.Context, r *rotation.Rotation, which Renewal) error {
 		noteShared(r.State)
 	}
 	presentNewCertificate(ctx, r.State)
-	r.RememberKubernetes(r.Readings)
+	r.RememberKubernetes(ctx, r.Readings)
 	if err := stillWorks(ctx, r.State, kubernetes); err != nil {
 		return err
 	}
@@ -146,11 +148,6 @@ func renew(ctx context.Context, r *rotation.Rotation, which Renewal) error {
 		r.KeepPictures(ctx)
 	}
 	return nil
-}
-
-func noteRenewalRun(cluster *inventory.Cluster, o Options) {
-	now := time.Now().UTC().Truncate(time.Second)
-	workstation.NoteInLedger(cluster, o.withDefaults().Log, func(e *workstation.Ledger) { e.RenewalRun = now })
 }
 
 // RenewalAdvice says how to keep the certificates of a cluster from expiring.

@@ -115,7 +115,7 @@ func failOnLostWrites(s *converge.State) func(context.Context) error {
 			return engine.Local(hint.Add(errors.New("it is not known whether the members were rolled back: none of them answers now"),
 				"run muster status"))
 		}
-		s.Remember(seen)
+		s.Remember(ctx, seen)
 		return nil
 	}
 }

@@ -67,7 +67,6 @@ func Heal(ctx context.Context, cluster *inventory.Cluster, o Options) (*Healing,
 		}
 		healing.Renewed = report.Changes
 	}
-	noteRenewalRun(cluster, o)
 	if err = watch.lookAgain(ctx); err == nil && o.Unattended {
 		err = watch.confirm(ctx)
 	}
@@ -109,6 +108,9 @@ func certificatesDue(ctx context.Context, cluster *inventory.Cluster, o Options)
 	var due bool
 	look := rotation.Rotation{State: s, KeepNames: true, Due: &due}
 	err = look.RenewCertificates(Renewal{}.dueIn(cluster))(ctx)
+	if err == nil && !due && !o.ByHand { // otherwise the renewal notes its own run
+		s.RememberRenewal(ctx)
+	}
 	return due, err
 }
 

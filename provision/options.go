@@ -11,6 +11,7 @@ import (
 
 	"muster/pki"
 	"muster/provision/internal/engine"
+	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
 	"muster/provision/plan"
 	"muster/provision/remote"
@@ -62,6 +63,8 @@ type Options struct {
 	Quick bool
 	// Unattended lets RenewCertificates and Heal report only the findings that are still there after ReadyTimeout.
 	Unattended bool
+	// ByHand says that a person runs RenewCertificates or Heal. Such a run does not count as the renewal cron job.
+	ByHand bool
 	// AskKubernetes lets Apply fill Report.KubernetesDown, Report.KubernetesUnknown and Report.Remaining.
 	AskKubernetes bool
 	// AwaitHealth lets an Apply that has made changes wait up to half a minute for the kube-apiservers to work again.
@@ -128,4 +131,9 @@ func Certificates(cluster *inventory.Cluster, o Options) *pki.Store {
 		return o.Fleet.store(cluster.PKI.Dir, keys)
 	}
 	return pki.Open(cluster.PKI.Dir, keys)
+}
+
+// Directories returns those in which operations write the files of a cluster on the workstation. They need not exist.
+func Directories(cluster *inventory.Cluster) []string {
+	return slices.Compact([]string{cluster.PKI.Dir, workstation.BackupsBesideInventory(cluster), workstation.BackupsBesidePKI(cluster)})
 }

@@ -21,6 +21,7 @@ import (
 	"muster/provision/internal/host/planning"
 	"muster/provision/internal/step/install"
 	"muster/provision/internal/step/preflight"
+	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
 	"muster/provision/plan"
 	"muster/provision/remote"
@@ -182,7 +183,7 @@ func checkMoving(s *converge.State, seen *collector.Result, l planning.Listed) e
 			"give each new host a name of its own, as in {name: NAME, address: ADDRESS}")
 	case len(l.ClientURLs) > 0 && !seen.Ledger.Has(l.ClientURLs[0]):
 		return hint.Add(errors.New("the cluster has the member "+l.Name+
-			", which this workstation does not know, so the inventory may be outdated"),
+			", which this checkout does not know, so the inventory may be outdated"),
 			"get the current inventory (git pull), run muster apply with it, and then enter the new hosts")
 	}
 	return nil
@@ -210,11 +211,14 @@ func refuseExisted(o Options, s *converge.State, seen *collector.Result) error {
 		if err := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Create}, seen.Observation); err != nil {
 			return engine.Local(err)
 		}
-		return nil
+		return refuseCertified(s, seen)
 	}
 	known := seen.Ledger
 	sign := fmt.Sprintf("this workstation saw cluster %s (%s) at revision %d on %s", s.Cluster.Name, known.ClusterID,
 		known.Reached, known.Seen.Local().Format(time.DateTime))
+	if known.Reached == 0 { // a fresh clone
+		sign = fmt.Sprintf("%s lists the members of cluster %s (%s)", workstation.MemberListPath(s.Cluster), s.Cluster.Name, known.ClusterID)
+	}
 	if spans := seen.Spans(); len(spans) > 0 {
 		last := spans[len(spans)-1]
 		sign = fmt.Sprintf("%s has a continuous backup that was last written on %s", s.Cluster.Backup.To, last.To.Local().Format(time.DateTime))
@@ -227,6 +231,19 @@ func refuseExisted(o Options, s *converge.State, seen *collector.Result) error {
 	}
 	return engine.Local(hint.Add(fmt.Errorf("%w: no host has data, but %s", ErrExisted, sign),
 		f.Remedy+"; muster apply --new-cluster starts without the data"))
+}
+
+// refuseCertified is for a fresh clone of a directory that a release before 0.12.0 has written, which has no member list.
+func refuseCertified(s *converge.State, seen *collector.Result) error {
+	members := workstation.UnlistedCertificates(s.Cluster)
+	// A first apply that was interrupted has left records on the hosts.
+	resumes := slices.ContainsFunc(s.Hosts, wasInstalled)
+	if len(members) == 0 || resumes || !seen.Ledger.Deleted.IsZero() || s.Copy.Is {
+		return nil
+	}
+	cause := fmt.Errorf("%w: no host has data, but %s has the certificates of %s", ErrExisted, s.Cluster.PKI.Dir, strings.Join(members, ", "))
+	return engine.Local(hint.Add(cause, "if the cluster runs on other hosts, run muster apply once with the inventory of those, and commit the "+
+		"certificate directory; if it is lost, run muster restore; muster apply --new-cluster starts without the data"))
 }
 
 // warnOfReset names the way back to the data that a reset has deleted, if the backup location shows such data.

@@ -201,7 +201,7 @@ func Remove(ctx context.Context, cluster *inventory.Cluster, o Options, host str
 		return r.Changes(), withJournals(ctx, r.Run, err)
 	}
 	reset.tellKept(r)
-	s.Note(func(e *workstation.Ledger) {
+	s.NoteMembers(func(e *workstation.Ledger) {
 		e.SetMembers(slices.DeleteFunc(slices.Clone(e.Members), func(m workstation.Member) bool { return m.Name == host }))
 	})
 	return r.Changes(), stillWorks(ctx, s, kubernetes)

@@ -167,7 +167,7 @@ func examine(ctx context.Context, s *converge.State, o Options, unreachable []er
 	if _, _, err := s.PKI.OpenClient(); err != nil && isNew {
 		return nil, nil, err
 	}
-	s.Remember(found)
+	s.Remember(ctx, found)
 	status := statusOf(s, found)
 	for _, c := range pictures.Explain(ctx, found.Findings) {
 		status.Changes = append(status.Changes, MachineChange{Machine: c.Machine, Since: c.Since, Kind: c.Kind, What: c.Text, Time: c.Time})

@@ -50,6 +50,8 @@ type app struct {
 	sudo     *remote.Sudo
 	sudoOnce sync.Once
 	masters  remote.Masters
+	// restoreOwners are the results of fileowner.Keep.
+	restoreOwners []func() error
 
 	streams
 
@@ -187,6 +189,11 @@ func meetsNewMachines(command string) bool {
 func (a *app) close() {
 	if a.stopWaits != nil {
 		a.stopWaits()
+	}
+	for _, restore := range a.restoreOwners {
+		if err := restore(); err != nil {
+			fmt.Fprintf(a.err, "warning: files of this run may still belong to root: %v; give them to the owner of the directory with chown\n", err)
+		}
 	}
 	a.masters.Close()
 	a.pipes.close()

@@ -9,8 +9,10 @@ import (
 
 	"golang.org/x/term"
 
+	"muster/cmd/muster/internal/fileowner"
 	"muster/cmd/muster/internal/inventories"
 	"muster/cmd/muster/internal/usage"
+	"muster/provision"
 	"muster/provision/inventory"
 )
 
@@ -44,8 +46,16 @@ func (a *app) loadInventories(opts ...inventory.Option) ([]*inventory.Cluster, e
 	}
 	if err == nil {
 		a.advice = a.completer(len(a.selected) > 0, clusters...)
+		a.keepOwners(clusters)
 	}
 	return clusters, err
+}
+
+// keepOwners lets close give the files of a run as root to the owner of the certificate directory.
+func (a *app) keepOwners(clusters []*inventory.Cluster) {
+	for _, c := range clusters {
+		a.restoreOwners = append(a.restoreOwners, fileowner.Keep(c.PKI.Dir, provision.Directories(c)...))
+	}
 }
 
 func printWarnings(w io.Writer, warnings []inventory.Warning) {

@@ -123,6 +123,7 @@ func (a *app) options(ctx context.Context, f operationFlags, r reporter) provisi
 		NewKubernetes:  f.newKube,
 		Quick:          f.quick,
 		Unattended:     f.quiet,
+		ByHand:         a.canPrompt(),
 		EtcdPrefix:     f.etcdPrefix,
 		Reporter:       a.reporter(r),
 		Log:            a.log,

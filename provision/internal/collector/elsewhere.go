@@ -5,15 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"os"
-	"path/filepath"
 	"slices"
 	"sync"
-	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"muster/pki/pemfile"
 	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/etcd/connpool"
@@ -23,7 +19,7 @@ import (
 // Outsider is a member that no host of the inventory has.
 type Outsider struct {
 	Name, ID string
-	// Dropped reports that the inventory was saved after this workstation had learned of the member.
+	// Dropped reports that the checkout knows the member, so a person has removed it from the inventory.
 	Dropped bool
 	// Led reports whether it answers with a leader.
 	Led Reading[bool]
@@ -76,7 +72,7 @@ func (c *reader) findOutsiders(ctx context.Context, seen *Result) {
 		}
 		status, err := c.statusAt(ctx, from, m.ClientURLs[0])
 		c.Outsiders = append(c.Outsiders, Outsider{
-			Name: m.Name, ID: hexID(m.ID), Dropped: c.droppedOnPurpose(seen.Ledger, m.Name, m.ClientURLs[0]),
+			Name: m.Name, ID: hexID(m.ID), Dropped: c.droppedOnPurpose(m.Name, m.ClientURLs[0]),
 			Led: readingOf(err == nil && status.Leader != 0 && status.Header.MemberId == m.ID, err),
 		})
 	}
@@ -123,25 +119,11 @@ func (r *Result) useOtherMembers() {
 	}
 }
 
-// droppedOnPurpose reports whether the inventory was saved after this workstation had learned of a
-// member, by a command of its own or by the certificate of that member.
-func (c *reader) droppedOnPurpose(known workstation.Ledger, name, clientURL string) bool {
-	saved := time.Now()
-	if info, err := os.Stat(filepath.Join(c.cluster.Dir(), filepath.Base(c.cluster.File()))); err == nil && info.Mode().IsRegular() {
-		saved = info.ModTime()
-	}
-	// The times of files are coarse, and a checkout writes them in any order.
-	const coarse, checkout = 20 * time.Millisecond, time.Second
-	if known.Has(clientURL) {
-		return !saved.Add(coarse).Before(known.MembersChanged)
-	}
-	file := filepath.Join(c.cluster.PKI.Dir, "hosts", name, "server.crt")
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return false
-	}
-	cert := pemfile.Leaf(text)
-	info, missing := os.Stat(file)
-	u, invalid := url.Parse(clientURL)
-	return cert != nil && missing == nil && invalid == nil && cert.VerifyHostname(u.Hostname()) == nil && !saved.Add(checkout).Before(info.ModTime())
+// droppedOnPurpose reports whether the checkout knows a member that its inventory lacks. If it does not, the
+// checkout is older than the member. A certificate stands in for the member list of an interrupted apply, or of a
+// release before 0.12.0.
+func (c *reader) droppedOnPurpose(name, clientURL string) bool {
+	listed, former := workstation.Listed(c.cluster, clientURL)
+	at, err := url.Parse(clientURL)
+	return listed || !former && err == nil && workstation.HasCertificate(c.cluster, name, at.Hostname())
 }

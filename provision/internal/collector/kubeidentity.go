@@ -18,7 +18,7 @@ import (
 type Held struct {
 	diagnosis.Kubernetes
 	ClusterID string
-	// Known is that of the ledger; zero if that describes another cluster, or a person has given it up.
+	// Known is that of the state file or the hosts; zero if they describe another cluster, or a person has given it up.
 	Known diagnosis.Kubernetes `json:",omitzero"`
 }
 
@@ -48,10 +48,8 @@ func (c *reader) readHeld(ctx context.Context) {
 		return
 	}
 	held := Held{ClusterID: hexID(c.Hosts[at].Member.Value.View.ClusterID)}
-	ledger, history := c.Ledger.Value, c.Hosts[at].History.Value.History
-	createdAgain := ledger.History != "" && history != "" && ledger.History != history
-	if ledger.ClusterID == held.ClusterID && !createdAgain && !c.o.NewKubernetes {
-		held.Known = diagnosis.Kubernetes(ledger.Kubernetes)
+	if !c.o.NewKubernetes {
+		held.Known = c.knownKubernetes(held.ClusterID, c.Hosts[at].History.Value.History)
 	}
 	held.Prefix, held.Neighbours = held.Known.Prefix, held.Known.Neighbours
 	if held.Known.Created == 0 {
@@ -59,6 +57,22 @@ func (c *reader) readHeld(ctx context.Context) {
 	}
 	err := held.read(c.getFrom(ctx, c.hosts[at]), c.Now)
 	c.Held = readingOf(held, err)
+}
+
+// knownKubernetes returns the last one that the state file or a host has for a cluster. A colleague may have
+// accepted a new one since this workstation has looked.
+func (c *reader) knownKubernetes(clusterID, history string) (known diagnosis.Kubernetes) {
+	ledger := c.Ledger.Value
+	createdAgain := ledger.History != "" && history != "" && ledger.History != history
+	if ledger.ClusterID == clusterID && !createdAgain {
+		known = diagnosis.Kubernetes(ledger.Kubernetes)
+	}
+	for _, h := range c.hosts {
+		if seen := h.Facts.LastSeen; seen.ClusterID == clusterID && seen.Kubernetes.Seen.After(known.Seen) {
+			known = diagnosis.Kubernetes(seen.Kubernetes)
+		}
+	}
+	return known
 }
 
 // firstPrefix chooses the Kubernetes to remember.

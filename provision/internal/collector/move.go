@@ -13,8 +13,7 @@ import (
 )
 
 // replacesAllMembers reports whether the inventory of the ledger's cluster was edited to have only new hosts.
-// An outdated inventory was saved before the last change of the members. A copy for a drill lies beside
-// the inventory that still has them.
+// An outdated checkout does not know those members. A copy for a drill lies beside the inventory that still has them.
 func (c *reader) replacesAllMembers() bool {
 	known := c.Ledger.Value
 	if len(known.Members) == 0 || c.o.IsCopy || hasMemberOf(c.cluster, known) {
@@ -23,7 +22,7 @@ func (c *reader) replacesAllMembers() bool {
 	if slices.ContainsFunc(c.hosts, func(h *Host) bool { return h.Facts.Record.ClusterID != "" }) {
 		return false
 	}
-	return c.droppedOnPurpose(known, known.Members[0].Name, known.Members[0].ClientURL) && !describedBeside(c.cluster, known)
+	return c.droppedOnPurpose(known.Members[0].Name, known.Members[0].ClientURL) && !describedBeside(c.cluster, known)
 }
 
 func hasMemberOf(cluster *inventory.Cluster, known workstation.Ledger) bool {

@@ -70,6 +70,11 @@ func (c *reader) readWorkstation(s Target) {
 	c.Ledger, c.Snapshots, c.Certificates = ReadLedger(c.cluster), readingOf(localSnapshots(c.cluster)), readingOf(c.readCertificates())
 	c.Copies = readingOf(c.o.PKI.Copies(c.Now))
 	c.Ledger.Value.FindNewCluster(s.Records())
+	for _, h := range s.Hosts { // the job may run on another machine, or in a fresh clone
+		if run := h.Facts.LastSeen.RenewalRun; run.After(c.Ledger.Value.RenewalRun) {
+			c.Ledger.Value.RenewalRun = run
+		}
+	}
 }
 
 // deliversTo returns the names and addresses of the machines that get the certificate of the kube-apiserver.

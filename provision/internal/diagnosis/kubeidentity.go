@@ -39,7 +39,7 @@ func (k Kubernetes) Is(other Kubernetes) bool {
 	return k.Prefix == other.Prefix && k.Created == other.Created
 }
 
-// HeldKubernetes compares what the cluster has with what this workstation remembers.
+// HeldKubernetes compares what the cluster has with what muster has last seen.
 type HeldKubernetes struct {
 	// Present is the one at the prefix of Known. Known is zero if nothing is remembered, or Present is unknown.
 	Known, Present Kubernetes
@@ -89,7 +89,7 @@ func (d *diagnosis) deletedKubernetes(known, present Kubernetes) Finding {
 	if present.Created != 0 {
 		change = "was created again"
 	}
-	f.What = fmt.Sprintf("the objects of Kubernetes below %s were deleted: the namespace kube-system %s; this workstation last saw it at %s",
+	f.What = fmt.Sprintf("the objects of Kubernetes below %s were deleted: the namespace kube-system %s; muster last saw it at %s",
 		known.Prefix, change, known.Seen.Format(time.RFC3339))
 	if d.Backup == nil {
 		f.Next = Command{Verb: BackupList}

@@ -107,7 +107,7 @@ type Workstation struct {
 	// Signer is the CA that signs. KeyElsewhere reports that the inventory expects its key to be missing.
 	Signer       Certificate
 	KeyElsewhere bool
-	// NoSchedule reports that no renewal has run here for RenewalDays, and that the inventory expects none elsewhere.
+	// NoSchedule reports that no renewal job has run for RenewalDays, and that the inventory expects none elsewhere.
 	NoSchedule bool
 	// RenewalAdvice says how to schedule it.
 	RenewalAdvice string `json:",omitzero"`

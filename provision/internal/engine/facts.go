@@ -51,6 +51,9 @@ func (h *Host) MarkImage(name string) { h.Facts.Images = append(h.Facts.Images, 
 // MarkRecord notes what the host remembers of its cluster.
 func (h *Host) MarkRecord(record actual.Record) { h.Facts.Record = record }
 
+// MarkLastSeen notes what the host keeps for other checkouts.
+func (h *Host) MarkLastSeen(seen actual.LastSeen) { h.Facts.LastSeen = seen }
+
 // MarkRestoring notes how far a restore has come.
 func (h *Host) MarkRestoring(state actual.Restoring) { h.Facts.Restoring = state }
 

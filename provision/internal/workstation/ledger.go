@@ -1,11 +1,14 @@
 // Package workstation has what the workstation keeps of a cluster: the ledger, and the directories
 // of the snapshots. The ledger outlives the hosts, so it can tell that a cluster existed, and which
 // revisions clients may have seen. It may be lost or outdated: a command must work without it.
+// The ID and the members of the cluster are also in the certificate directory, so every checkout knows them.
 package workstation
 
 import (
 	"slices"
 	"time"
+
+	"muster/provision/internal/host/actual"
 )
 
 // Ledger is what is remembered of one cluster. IDs are hexadecimal.
@@ -20,8 +23,6 @@ type Ledger struct {
 	Seen    time.Time `json:"seen,omitzero"`
 	// Members are those of that cluster when it was last verified.
 	Members []Member `json:"members,omitempty"`
-	// MembersChanged is when a command of this workstation last changed them.
-	MembersChanged time.Time `json:"membersChanged,omitzero"`
 	// Since is when that cluster was first seen. Deleted is when the last one was deleted on purpose,
 	// until another one is seen.
 	Since   time.Time `json:"since,omitzero"`
@@ -47,15 +48,8 @@ type Ledger struct {
 	Spares string `json:"spares,omitempty"`
 }
 
-// Kubernetes has the fields of diagnosis.Kubernetes.
-type Kubernetes struct {
-	Prefix     string    `json:"prefix"`
-	UID        string    `json:"uid,omitempty"`
-	Created    int64     `json:"created"`
-	Seen       time.Time `json:"seen"`
-	Revision   int64     `json:"revision"`
-	Neighbours []string  `json:"neighbours,omitempty"`
-}
+// Kubernetes is what the hosts keep, too.
+type Kubernetes = actual.Kubernetes
 
 // Member is a member of a cluster, and where its clients reach it.
 type Member struct {
@@ -111,9 +105,6 @@ func (e *Ledger) Resume() {
 // Verified notes the members of the cluster. An address that one of them uses is no longer that
 // of a member which was left behind.
 func (e *Ledger) Verified(members []Member) {
-	if len(e.Members) > 0 && slices.ContainsFunc(members, func(m Member) bool { return !e.Has(m.ClientURL) }) {
-		e.MembersChanged = time.Now().UTC()
-	}
 	e.SetMembers(members)
 	// A cluster that is created again has the ID of the first one.
 	e.Replaced = slices.DeleteFunc(e.Replaced, func(id string) bool { return id == e.ClusterID })

@@ -69,9 +69,22 @@ func Separate(cluster *inventory.Cluster) error {
 	return update(cluster, copyPath(cluster, cluster.Hosts[0]), func(e *Ledger) { *e = Ledger{} })
 }
 
-// ReadLedger returns what is remembered of a cluster: the zero Entry if nothing is, and with an error.
+// ReadLedger returns what the state file and the member list say of a cluster. If one of them cannot be read,
+// it returns what the other one says, and the error.
 func ReadLedger(cluster *inventory.Cluster) (Ledger, error) {
-	path := LedgerPath(cluster)
+	known, err := readStateFile(LedgerPath(cluster))
+	if IsSeparate(cluster) {
+		return known, err
+	}
+	list, unlisted := readMemberList(cluster)
+	known.use(list)
+	if errors.Is(err, errDamaged) { // Update replaces a damaged file, but must leave a newer format as it is
+		return known, cmp.Or(unlisted, err)
+	}
+	return known, cmp.Or(err, unlisted)
+}
+
+func readStateFile(path string) (Ledger, error) {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return Ledger{}, nil

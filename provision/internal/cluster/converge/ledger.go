@@ -2,18 +2,21 @@ package converge
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"time"
 
 	"muster/kvserver/report"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/engine"
+	"muster/provision/internal/host/actual"
 	"muster/provision/internal/workstation"
 )
 
 // Remember notes in the ledger how far a cluster has come, so that a later command notices if all
 // members are set back. It keeps the older state while a finding depends on it.
-func (s *State) Remember(r *collector.Result) {
+func (s *State) Remember(ctx context.Context, r *collector.Result) {
 	if r.Evidence.Ledger.State == collector.Failed || len(r.Findings.Having(diagnosis.KeepsLedger)) > 0 {
 		return
 	}
@@ -27,18 +30,19 @@ func (s *State) Remember(r *collector.Result) {
 		told := r.Evidence.Hosts[best].History.Value
 		told.Revision = r.Hosts[best].Member.Revision
 		s.rememberHistory(r.Hosts[best].ClusterID, told)
-		s.RememberKubernetes(r)
+		s.RememberKubernetes(ctx, r)
 	}
 }
 
 // RememberKubernetes notes which Kubernetes a cluster holds, unless the ledger has one that is lost. The result may be nil.
-func (s *State) RememberKubernetes(r *collector.Result) {
+func (s *State) RememberKubernetes(ctx context.Context, r *collector.Result) {
 	if r == nil || r.Evidence.Held.State != collector.Present {
 		return
 	}
 	held := r.Evidence.Held.Value
 	lost := held.Known.Created != 0 && !held.Known.Is(held.Kubernetes)
-	nothingNew := held.Created == 0 && r.Evidence.Ledger.Value.Kubernetes.Created == 0
+	onHosts := slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return h.Facts.LastSeen.Kubernetes.Created != 0 })
+	nothingNew := held.Created == 0 && r.Evidence.Ledger.Value.Kubernetes.Created == 0 && !onHosts
 	if lost || nothingNew {
 		return
 	}
@@ -46,6 +50,47 @@ func (s *State) RememberKubernetes(r *collector.Result) {
 		if e.ClusterID == held.ClusterID {
 			e.Kubernetes = workstation.Kubernetes(held.Kubernetes)
 		}
+	})
+	s.noteOnHosts(ctx, func(seen *actual.LastSeen) bool {
+		kept := diagnosis.Kubernetes(seen.Kubernetes)
+		same := seen.ClusterID == held.ClusterID && kept.Is(held.Kubernetes)
+		if same && held.Seen.Sub(kept.Seen) < lastSeenEvery {
+			return false
+		}
+		seen.ClusterID, seen.Kubernetes = held.ClusterID, actual.Kubernetes(held.Kubernetes)
+		return true
+	})
+}
+
+// lastSeenEvery spares a status that runs every minute its writes to the hosts.
+const lastSeenEvery = time.Hour
+
+// RememberRenewal notes that the renewal cron job has left no certificate due.
+func (s *State) RememberRenewal(ctx context.Context) {
+	now := time.Now().UTC().Truncate(time.Second)
+	s.Note(func(e *workstation.Ledger) { e.RenewalRun = now })
+	s.noteOnHosts(ctx, func(seen *actual.LastSeen) bool {
+		due := now.Sub(seen.RenewalRun) >= lastSeenEvery
+		seen.RenewalRun = now
+		return due
+	})
+}
+
+// noteOnHosts writes the record of each host for which change returns true. One host is enough for the
+// next reader, so a failure is no error.
+func (s *State) noteOnHosts(ctx context.Context, change func(*actual.LastSeen) bool) {
+	_ = s.On(s.Hosts, func(h *engine.Host) error {
+		seen := h.Facts.LastSeen
+		writable := h.Remote != nil && h.Remote.Privilege().Problem == "" && h.Facts.Record.ClusterID != "" && !seen.IsNewer()
+		if !writable || !change(&seen) {
+			return nil
+		}
+		if _, err := h.Remote.Run(ctx, seen.Store(h.Want.Paths.LastSeen)); err != nil {
+			s.Log.Debug("record what was last seen", "host", h.Name, "error", err)
+			return nil
+		}
+		h.MarkLastSeen(seen)
+		return nil
 	})
 }
 
@@ -91,6 +136,6 @@ func (s *State) rememberHistory(clusterID string, told report.History) (current 
 // ForgetCluster notes that the operator has given up the data of the cluster. A ledger that cannot be read stays as it is.
 func (s *State) ForgetCluster() {
 	if collector.ReadLedger(s.Cluster).Value.ClusterID != "" {
-		workstation.NoteInLedger(s.Cluster, s.Log, (*workstation.Ledger).Delete)
+		s.NoteMembers((*workstation.Ledger).Delete)
 	}
 }

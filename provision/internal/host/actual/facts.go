@@ -84,6 +84,7 @@ type Facts struct {
 	Adoption Adoption
 	// Operations are the last ones, the oldest first.
 	Operations []Operation `json:",omitempty"`
+	LastSeen   LastSeen    `json:",omitzero"`
 	// RestartPending says that an earlier run changed what the member uses
 	// and did not come to restarting it.
 	RestartPending bool
@@ -280,6 +281,8 @@ func (f *Facts) addText(kind, value string) {
 		file := f.Files[path]
 		file.SHA256 = sum
 		f.Files[path] = file
+	case "last-seen":
+		f.LastSeen = parseLastSeen(value)
 	case "operation":
 		f.addOperation(value)
 	case "restart":

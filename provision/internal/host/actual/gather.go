@@ -65,6 +65,7 @@ func Gather(ctx context.Context, host *remote.Host, want desired.Host, probe boo
 	functions += fmt.Sprintf("timer='%s' restoring='%s' adoption='%s' mark='%s' name='%s' guard='%s'\n", want.Paths.BackupTimer, want.Paths.Restoring, want.Paths.Adoption, want.Paths.RestartMark, hostName(want.Member.ClientURL), want.Paths.Guard)
 	functions += programVariables(want.Programs) + "ports='" + strings.Join(portsOf(want.Member), " ") + "'\n"
 	functions += "certificates='" + certificateDir(want) + "' operations='" + want.Paths.Operations + "'\n"
+	functions += "last_seen='" + want.Paths.LastSeen + "'\n"
 	if want.Units[0].IsPod() {
 		tools, images = tools+podTools, "all"
 		functions += hostdata.ImageFunctions

@@ -10,6 +10,8 @@ type Paths struct {
 	Record, Restoring, Adoption string
 	// Operations has the last runs that have changed the cluster.
 	Operations string
+	// LastSeen is the file of actual.LastSeen.
+	LastSeen string
 	// Guard is a link into the data of a member that has run; see package startguard.
 	Guard string
 	// Environment is read by the unit, if it is there.
@@ -33,6 +35,7 @@ func pathsOf(instance string) Paths {
 		Restoring:     path.Join(config, "restore.json"),
 		Adoption:      path.Join(config, "adopted.json"),
 		Operations:    path.Join(config, "operations.jsonl"),
+		LastSeen:      path.Join(config, "last-seen.json"),
 		Guard:         path.Join(config, "member-data"),
 		Environment:   path.Join(config, "restore.env"),
 		RestartMark:   suffixed("/run/muster", instance) + ".restart",

@@ -358,7 +358,8 @@ func (r *Removal) RemoveFiles(ctx context.Context, h *engine.Host) error {
 // forgetOperations counts as no change, as writing the records does not.
 func forgetOperations(ctx context.Context, h *engine.Host) error {
 	_, err := h.Remote.Run(ctx, remote.Command{
-		Label: "remove the records of operations", Script: `rm -f -- "$1" "$1.new"`, Args: []string{h.Want.Paths.Operations},
+		Label: "remove the records of operations", Script: `rm -f -- "$1" "$1.new" "$2" "$2.new"`,
+		Args: []string{h.Want.Paths.Operations, h.Want.Paths.LastSeen},
 	})
 	return err
 }

@@ -11,16 +11,18 @@ import (
 	"muster/provision/snapshot"
 )
 
-// asColleague runs operations of which the ledger of this workstation learns nothing.
+// asColleague runs operations of which the ledger and the member list of this workstation learn nothing.
 func (l *lab) asColleague(operations func()) {
 	l.t.Helper()
-	own, err := os.ReadFile(workstation.LedgerPath(l.cluster))
-	if err != nil {
-		l.t.Fatal(err)
+	own := map[string][]byte{}
+	for _, file := range []string{workstation.LedgerPath(l.cluster), workstation.MemberListPath(l.cluster)} {
+		text, err := os.ReadFile(file)
+		l.must(err)
+		own[file] = text
 	}
 	operations()
-	if err := os.WriteFile(workstation.LedgerPath(l.cluster), own, 0o600); err != nil {
-		l.t.Fatal(err)
+	for file, text := range own {
+		l.must(os.WriteFile(file, text, 0o600))
 	}
 }
 

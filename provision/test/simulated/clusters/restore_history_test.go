@@ -57,9 +57,8 @@ func (l *lab) mustHaveWarned(text string) {
 
 func (l *lab) forget() {
 	l.t.Helper()
-	if err := os.RemoveAll(workstation.Dir(l.cluster)); err != nil {
-		l.t.Fatal(err)
-	}
+	l.freshClone()
+	l.must(os.RemoveAll(workstation.MemberListPath(l.cluster)))
 }
 
 // awaitArchived waits until the continuous backup has a revision of the present cluster.

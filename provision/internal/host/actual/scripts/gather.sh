@@ -49,5 +49,6 @@ say_file record "$record"
 say_file restoring "$restoring"
 say_file adoption "$adoption"
 tail -n 10 "$operations" 2>/dev/null | while read -r line; do say operation "$line"; done
+[ -r "$last_seen" ] && read -r line <"$last_seen" && say last-seen "$line"
 [ -e "$mark" ] && say restart "$(cat "$mark")"
 say clock "$(date +%s%N)"
