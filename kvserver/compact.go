@@ -2,6 +2,7 @@ package kvserver
 
 import (
 	"context"
+	"slices"
 
 	"github.com/jonboulle/clockwork"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -33,16 +34,20 @@ func (c *Config) retention() (compaction.Retention, error) {
 	return compaction.ParseRetention(c.AutoCompactionMode, c.AutoCompactionRetention)
 }
 
-// compactNearQuota starts that compaction, and returns the channel that wakes it; nil if it is off.
-func (s *Server) compactNearQuota(ctx context.Context) chan<- struct{} {
+// compactNearQuota starts that compaction, unless it is off.
+func (s *Server) compactNearQuota(ctx context.Context) {
 	if !s.config.CompactNearQuota || s.config.quota() < 0 {
-		return nil
+		return
 	}
 	store, wake := s.replica.Machine(), make(chan struct{}, 1)
+	isNoSpace := func(alarm *pb.AlarmMember) bool { return alarm.GetAlarm() == pb.AlarmType_NOSPACE }
 	near := &compaction.NearQuota{
-		Config: s.compactor(), Quota: s.config.quota(), Settle: s.settleSpace,
+		Config: s.compactor(), Quota: s.config.quota(), Settle: s.settleSpace, OldVersions: store.Space().OldVersions,
 		InUse: store.Space().InUse, Compacted: store.CompactedRevision, ByClients: store.ClientCompactions,
+		NoSpace: func() bool { return slices.ContainsFunc(store.Alarms(), isNoSpace) },
 	}
+	// The state machine wakes it, because the leader serves none of the writes that arrive at followers.
+	store.Space().NotifyFrom(near.Threshold(), wake)
 	s.serve("timer of the compaction near the quota", func() error {
 		for range periodic.Every(ctx.Done(), s.config.Platform.Interval(compaction.LookInterval)) {
 			select {
@@ -53,9 +58,8 @@ func (s *Server) compactNearQuota(ctx context.Context) chan<- struct{} {
 		return nil
 	})
 	s.serve("compaction near the quota", func() error {
-		if found, err := store.Range(ctx, &pb.RangeRequest{Key: []byte(etcdapi.CompactorKey), CountOnly: true}); err != nil || found.Count > 0 {
-			near.ExpectClient()
-		}
+		found, err := store.Range(ctx, &pb.RangeRequest{Key: []byte(etcdapi.CompactorKey), CountOnly: true})
+		near.Begin(err != nil || found.Count > 0)
 		for {
 			select {
 			case <-wake:
@@ -65,7 +69,6 @@ func (s *Server) compactNearQuota(ctx context.Context) chan<- struct{} {
 			}
 		}
 	})
-	return wake
 }
 
 func (s *Server) settleSpace(ctx context.Context) error {

@@ -121,7 +121,7 @@ type Config struct {
 	CompareMembers bool
 	// CompressRaftLog compresses the entries of the raft log, on disk and between the members that have it.
 	CompressRaftLog bool
-	// CompactNearQuota compacts the older half of the history when the quota is almost full and no client compacts.
+	// CompactNearQuota compacts the older half of the old versions when the quota is almost full and no client compacts.
 	CompactNearQuota bool
 	// LimitGrowth refuses the growth of a resource that is about to fill the quota.
 	LimitGrowth bool

@@ -139,6 +139,7 @@ func StartContext(start context.Context, config Config) (*Server, error) {
 	if err := s.compactAutomatically(ctx); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
+	s.compactNearQuota(ctx)
 	if err := s.archive(ctx); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
@@ -179,8 +180,7 @@ func (s *Server) listen(ctx context.Context, clientTLS *tls.Config) error {
 	api := etcdapi.Config{
 		Replica: s.replica, Store: store, Chunks: store, Leases: s.keeper, Watches: s.watches, Load: s.load,
 		Responses: responses, Compactor: s.recoverFromNoSpace(ctx), Renewals: s.replica, Growth: s.limitGrowth(ctx),
-		NearQuota: s.compactNearQuota(ctx),
-		Limits:    s.config.limits(), Access: access, Credentials: clientport.Credentials(),
+		Limits: s.config.limits(), Access: access, Credentials: clientport.Credentials(),
 		Redirector: s.relay.Load(), Members: slowMembers{s, responses},
 		Metrics: s.metrics.rpc, Logger: s.config.Logger, SlowRequest: s.config.WarningUnaryRequestDuration, SlowPeriods: s.recordSlowPeriods(ctx),
 	}

@@ -80,7 +80,8 @@ func (o *options) memberRows() []row {
 			usage: "Compress the raft log, on disk and between the members that have this flag."},
 		{name: "auto-disarm-nospace", value: boolean{&c.AutoDisarmNoSpace}, usage: "Let kube-apiserver compact under the alarm NOSPACE, and disarm the alarm when there is space again. The default is true if the environment has " + autoDisarmDefault + "."},
 		{name: "compact-near-quota", value: boolean{&c.CompactNearQuota},
-			usage: "Compact the older half of the history at three quarters of the quota, unless a client has compacted in the last 15 minutes. " +
+			usage: "From three quarters of the quota on, the leader compacts the older half of the old versions if that frees enough space " +
+				"and no client has requested a compaction in the last 15 minutes. " +
 				"The default is true if the environment has " + compactDefault + "."},
 		{name: "limit-growth", value: boolean{&c.LimitGrowth}, usage: "Shortly before the quota, refuse only the growth of the resource that is filling it."},
 		{name: "hand-over-when-slow", value: boolean{&c.HandOverWhenSlow}, usage: "Give up leadership when this member is much slower than a quorum of the others. The default is true if the environment has " + handOverDefault + "."},

@@ -1,17 +1,19 @@
 package overload
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
 	"muster/kvserver/test/support/processes"
 )
 
-// The writes go through each member in turn, so that none may take the compaction of another for that of a client.
+// The writes go through each member in turn, so the leader must also notice those that it does not serve.
 func TestOldVersionsDoNotFillTheQuota(t *testing.T) {
 	const quota, valueBytes = 16 << 20, 32 << 10
 	const nearQuota = quota / valueBytes * 3 / 4
@@ -25,6 +27,18 @@ func TestOldVersionsDoNotFillTheQuota(t *testing.T) {
 		"twice the quota":    {writes: 2 * quota / valueBytes, compacted: true},
 		"beside a client that compacts": {writes: nearQuota + 60, first: func(client *clientv3.Client) error {
 			_, err := client.Compact(t.Context(), 1)
+			return err
+		}},
+		"beside a client that is too late": {writes: nearQuota + 60, first: func(client *clientv3.Client) error {
+			if _, err := client.Compact(t.Context(), -1); !errors.Is(err, rpctypes.ErrCompacted) {
+				return fmt.Errorf("the compaction was not refused as too late: %w", err)
+			}
+			return nil
+		}},
+		"live keys take the space": {writes: 20, first: func(client *clientv3.Client) (err error) {
+			for i := 0; i < nearQuota && err == nil; i++ {
+				_, err = client.Put(t.Context(), fmt.Sprint("live", i), strings.Repeat("x", valueBytes))
+			}
 			return err
 		}},
 	} {

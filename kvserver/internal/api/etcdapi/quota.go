@@ -66,12 +66,6 @@ func (a *api) fits(cost int64) bool {
 		return true
 	}
 	used := a.store.Space().InUse()
-	if used >= a.limits.QuotaBytes/4*3 {
-		select {
-		case a.nearQuota <- struct{}{}:
-		default:
-		}
-	}
 	if a.growth != nil {
 		cost -= a.growth.Excused()
 	}

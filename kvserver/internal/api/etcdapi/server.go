@@ -111,7 +111,6 @@ type api struct {
 	largeWrites *largeWrites
 	compactor   NoSpaceProposer    // may be nil
 	growth      *growthlimit.Guard // may be nil
-	nearQuota   chan<- struct{}    // may be nil
 	relay       *relay.Relay       // may be nil
 	load        *periodic.Load     // may be nil
 	forMembers  bool               // see newMemberServer
@@ -141,8 +140,6 @@ type Config struct {
 	Renewals Confirmer
 	// Growth refuses the writes of a resource that is about to fill the quota.
 	Growth *growthlimit.Guard
-	// NearQuota is sent to, without waiting, at each write while three quarters of the quota are in use.
-	NearQuota chan<- struct{}
 	// SlowPeriods receives the slow requests.
 	SlowPeriods *slowperiod.Recorder
 	// Redirector passes requests to another member while this one is slow.
@@ -174,7 +171,6 @@ type Frequent struct {
 func NewServer(ctx context.Context, c Config) (server *grpc.Server, frequent Frequent) {
 	a, limits := &api{replica: c.Replica, store: c.Store, limits: c.Limits, access: c.Access, logger: c.Logger, load: c.Load}, c.Limits
 	a.largeWrites, a.compactor, a.growth, a.relay = newLargeWrites(), c.Compactor, c.Growth, c.Redirector
-	a.nearQuota = c.NearQuota
 	options := append(c.Metrics.Options(), grpc.StreamInterceptor(rpcserver.Pace), grpc.ForceServerCodecV2(budgetCodec{c.Metrics.Codec(), c.Metrics.Sent}))
 	if limits.KeepAliveMinTime > 0 {
 		options = append(options, grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: limits.KeepAliveMinTime}))

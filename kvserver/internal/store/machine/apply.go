@@ -162,6 +162,7 @@ func (m *Machine) applyStep(g *generation, entries []Entry, wanted func(id uint6
 	m.operations.Deletes.Add(s.deletes)
 	m.operations.Txns.Add(s.txns)
 	m.clientCompactions.Add(s.clientCompactions)
+	m.useNotice.send(g.store.InUse())
 	return s.outcomes, nil
 }
 
@@ -318,11 +319,13 @@ func (s *step) keyRequest(r *pb.InternalRaftRequest, who auth.Identity, want boo
 		s.txns++
 		return t.txn(ctx, r.Txn)
 	default:
-		if err := s.w.Compact(r.Compaction.Revision); err != nil {
-			return nil, err
-		}
-		if r.ID != ownCompaction {
+		err := s.w.Compact(r.Compaction.Revision)
+		// A client that keeps more history than the members do is always too late, and could otherwise never take over.
+		if r.ID != ownCompaction && (err == nil || errors.Is(err, ErrCompacted)) {
 			s.clientCompactions++
+		}
+		if err != nil {
+			return nil, err
 		}
 		return &pb.CompactionResponse{Header: s.header()}, nil
 	}

@@ -10,5 +10,5 @@ func OwnCompaction(revision int64) *pb.InternalRaftRequest {
 	return &pb.InternalRaftRequest{ID: ownCompaction, Compaction: &pb.CompactionRequest{Revision: revision}}
 }
 
-// ClientCompactions counts the other compactions that were applied since Open.
+// ClientCompactions counts the other compactions since Open, also those of a revision that was already compacted.
 func (m *Machine) ClientCompactions() int64 { return m.clientCompactions.Load() }

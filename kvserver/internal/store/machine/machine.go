@@ -57,6 +57,7 @@ type Machine struct {
 	leaseObserver func([]LeaseChange)
 	tokenObserver func([]TokenChange)
 	v2Observer    func([]v2tree.Change)
+	useNotice     useNotice
 	spaceObserver func(mvcc.Written)
 
 	purging sync.Mutex // held by Space.ScrubStep and Space.NumberStep

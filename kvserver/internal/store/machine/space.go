@@ -148,3 +148,34 @@ func (s Space) Purged() int64 {
 	defer g.release()
 	return g.store.Purged()
 }
+
+// OldVersions is mvcc.Store.OldVersions.
+func (s Space) OldVersions(ctx context.Context, after int64, fn func(rev, bytes int64)) (last int64, err error) {
+	g, err := s.m.stores.acquire()
+	if err != nil {
+		return 0, err
+	}
+	defer g.release()
+	return g.store.OldVersions(ctx, after, fn)
+}
+
+// NotifyFrom makes each Apply send to wake, without waiting, while InUse is at least that many bytes.
+func (s Space) NotifyFrom(bytes int64, wake chan<- struct{}) {
+	s.m.observing.Lock()
+	defer s.m.observing.Unlock()
+	s.m.useNotice = useNotice{bytes, wake}
+}
+
+type useNotice struct {
+	from int64
+	wake chan<- struct{} // may be nil
+}
+
+func (n useNotice) send(inUse int64) {
+	if inUse >= n.from {
+		select {
+		case n.wake <- struct{}{}:
+		default:
+		}
+	}
+}
