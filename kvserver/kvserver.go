@@ -24,6 +24,7 @@ import (
 	"muster/kvserver/internal/api/token"
 	"muster/kvserver/internal/api/v2api"
 	"muster/kvserver/internal/base/budget"
+	"muster/kvserver/internal/base/intake"
 	"muster/kvserver/internal/base/periodic"
 	"muster/kvserver/internal/lease"
 	"muster/kvserver/internal/maintenance/comparemembers"
@@ -55,8 +56,9 @@ type Server struct {
 	grpc    *grpc.Server
 	front   *rpcserver.Server // nil if clients connect to grpc
 	rpc     clientport.RPC    // what clients connect to
-	gateway *gateway.Gateway  // nil if it is off
-	v2      *v2api.API        // nil if it is off
+	intake  *intake.Account
+	gateway *gateway.Gateway // nil if it is off
+	v2      *v2api.API       // nil if it is off
 	clients []*clientport.Port
 	probes  []*http.Server
 	metrics *memberMetrics
@@ -174,13 +176,15 @@ func (s *Server) listen(ctx context.Context, clientTLS *tls.Config) error {
 		return err
 	}
 	responses := budget.New(s.config.responseBudget())
+	s.intake = intake.New(intake.LimitsFor(budget.Heap()))
+	metrics.RegisterIntake(s.metrics.registry, s.intake)
 	metrics.RegisterBudget(s.metrics.registry, responses)
 	s.watches = watch.Start(store, watch.Options{Source: s.relayWhenSlow(ctx, responses)})
 	var frequent etcdapi.Frequent
 	api := etcdapi.Config{
 		Replica: s.replica, Store: store, Chunks: store, Leases: s.keeper, Watches: s.watches, Load: s.load,
 		Responses: responses, Compactor: s.recoverFromNoSpace(ctx), Renewals: s.replica, Growth: s.limitGrowth(ctx),
-		Limits: s.config.limits(), Access: access, Credentials: clientport.Credentials(),
+		Intake: s.intake, Limits: s.config.limits(), Access: access, Credentials: clientport.Credentials(),
 		Redirector: s.relay.Load(), Members: slowMembers{s, responses},
 		Metrics: s.metrics.rpc, Logger: s.config.Logger, SlowRequest: s.config.WarningUnaryRequestDuration, SlowPeriods: s.recordSlowPeriods(ctx),
 	}
@@ -192,8 +196,8 @@ func (s *Server) listen(ctx context.Context, clientTLS *tls.Config) error {
 		s.front = rpcserver.New(rpcserver.Config{
 			Methods: frequent.Methods, Streams: frequent.Streams, Prepare: frequent.Prepare, Others: s.grpc,
 			MaxMessage: api.Limits.MaxRequestBytes + etcdapi.MessageOverhead, MaxHeader: http.DefaultMaxHeaderBytes,
-			MaxStreams: s.config.MaxConcurrentStreams,
-			MinPing:    s.config.GRPCKeepAliveMinTime, PingInterval: s.config.GRPCKeepAliveInterval, PingTimeout: s.config.GRPCKeepAliveTimeout,
+			MaxStreams: s.config.MaxConcurrentStreams, Intake: s.intake,
+			MinPing: s.config.GRPCKeepAliveMinTime, PingInterval: s.config.GRPCKeepAliveInterval, PingTimeout: s.config.GRPCKeepAliveTimeout,
 			Sent: s.metrics.rpc.Sent, Received: s.metrics.rpc.Received, Platform: s.config.Platform,
 		})
 		s.rpc = frontedServer{s.front, s.grpc}
@@ -206,18 +210,17 @@ func (s *Server) listen(ctx context.Context, clientTLS *tls.Config) error {
 		Profiles: s.config.EnablePprof, Admission: s.admission(), BackupProbe: etcdapi.RootOnly(api, s.backupProbe),
 	}
 	if s.config.EnableGRPCGateway {
-		if s.gateway, err = gateway.New(api.Limits.MaxRequestBytes + etcdapi.MessageOverhead); err != nil {
+		if s.gateway, err = gateway.New(api.Limits.MaxRequestBytes+etcdapi.MessageOverhead, responses); err != nil {
 			return err
 		}
-		s.gateway.Responses = responses
 		web.Gateway, web.Usage = s.gateway, etcdapi.NewUsageHandler(api) // without the gateway, HTTP reveals no keys
 		s.serve("gRPC gateway", func() error { return s.grpc.Serve(s.gateway.Listener()) })
 	}
 	if s.config.EnableV2 {
 		s.v2 = v2api.New(v2api.Config{
 			Replica: s.replica, Store: store, Name: s.config.Name, Timeout: s.config.requestTimeout(),
-			MaxRequestBytes: api.Limits.MaxRequestBytes,
-			ClientCertAuth:  s.config.ClientTLS.RequireClientCert, BcryptCost: s.config.BcryptCost,
+			MaxRequestBytes: api.Limits.MaxRequestBytes, Responses: responses,
+			ClientCertAuth: s.config.ClientTLS.RequireClientCert, BcryptCost: s.config.BcryptCost,
 			Metrics: s.metrics.replica, Counts: metrics.NewV2(s.metrics.registry), Logger: s.config.Logger,
 		})
 		web.V2 = s.v2

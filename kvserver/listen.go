@@ -77,7 +77,7 @@ func (s *Server) listenClient(at endpoint, clientTLS *tls.Config, monitoring cli
 	}
 	port, err := clientport.Listen(at.address, clientport.Config{
 		TLS: clientTLS, Secured: s.trackClient, Plain: at.plain, Handler: handler, Restriction: monitoring, Logger: s.config.Logger, Sockets: s.sockets.Listen,
-		MaxConns: maxClients(), MaxConcurrentStreams: s.config.MaxConcurrentStreams,
+		Intake: s.intake, MaxConns: maxClients(), MaxConcurrentStreams: s.config.MaxConcurrentStreams,
 		Refused: func(conn net.Conn, err error) { s.clientCerts.TrackRefusal(conn, err, clientTLS) },
 	})
 	if err != nil {

@@ -2,7 +2,6 @@ package overload
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
@@ -13,8 +12,6 @@ import (
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 )
-
-const frameSize = 16 << 10
 
 // sendFrames begins some requests on one connection, and lets each write what follows its header fields. It
 // returns the first refusal, or nil when the member has read everything.
@@ -65,18 +62,6 @@ func firstRefusal(framer *http2.Framer) error {
 				return fmt.Errorf("refused: %v", f.Fields)
 			}
 		}
-	}
-}
-
-// halfSent writes the first half of a message that has twice so many frames.
-func halfSent(frames int) func(*http2.Framer, uint32) error {
-	data := binary.BigEndian.AppendUint32([]byte{0}, uint32(2*frames*frameSize))
-	data = append(data, make([]byte, frames*frameSize-len(data))...)
-	return func(f *http2.Framer, stream uint32) (err error) {
-		for part := range slices.Chunk(data, frameSize) {
-			err = errors.Join(err, f.WriteData(stream, false, part))
-		}
-		return err
 	}
 }
 

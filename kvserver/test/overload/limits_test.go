@@ -18,9 +18,6 @@ import (
 	"github.com/gorilla/websocket"
 	"github.com/prometheus/procfs"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/encoding/gzip"
 
 	"muster/kvserver/test/support/processes"
 )
@@ -77,34 +74,6 @@ func getWithHeader(url string, size int) error {
 	return outcome(http.DefaultClient.Do(request))
 }
 
-// holdJSON keeps requests of 7 MiB open. If it may, it ends them when all are sent.
-func holdJSON(url string, requests int, end bool) error {
-	results, text := make(chan error, requests), strings.TrimSuffix(padded(`{"key":"aw=="`, 7<<20), "}")
-	var bodies []*io.PipeWriter
-	for range requests {
-		body, w := io.Pipe()
-		defer w.Close()
-		request, err := http.NewRequest(http.MethodPost, url+"/v3/kv/put", body)
-		if err != nil {
-			return err
-		}
-		request.Close = true // otherwise net/http waits for the rest of a refused request
-		go func() { results <- outcome((&http.Client{Timeout: 20 * time.Second}).Do(request)) }()
-		if _, err := io.WriteString(w, text); err != nil {
-			return <-results
-		}
-		bodies = append(bodies, w)
-	}
-	if !end {
-		return <-results
-	}
-	var failed error
-	for _, w := range bodies {
-		failed = errors.Join(failed, errorOf(io.WriteString(w, "}")), w.Close(), <-results)
-	}
-	return failed
-}
-
 // besideSilent sends a request after some connections that send nothing. If it may have to wait, they are closed.
 func besideSilent(url string, connections int, waits bool) error {
 	var silent []net.Conn
@@ -135,7 +104,7 @@ func nestedTxn(compares int, rangeEnd string) *pb.TxnRequest {
 	nest := func(txn *pb.TxnRequest) *pb.RequestOp {
 		return &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: txn}}
 	}
-	all := slices.Repeat([]*pb.Compare{{Key: []byte("none/"), RangeEnd: []byte(rangeEnd)}}, compares)
+	all := slices.Repeat([]*pb.Compare{{Key: []byte("n"), RangeEnd: []byte(rangeEnd)}}, compares)
 	for group := range slices.Chunk(all, 40*40) {
 		var inner []*pb.RequestOp
 		for part := range slices.Chunk(group, 40) {
@@ -179,14 +148,8 @@ func limitsOf(ctx context.Context, url string, kv pb.KVClient) []limit {
 			return txn(&pb.TxnRequest{Compare: slices.Repeat([]*pb.Compare{{Key: []byte("k")}}, n)})
 		}},
 		{"all operations", 8192, 8193, "the limit is 8192", func(n int) error { return txn(writing(nestedTxn(n, ""))) }},
-		{"operations on ranges", 1024, 1025, "the limit is 1024", func(n int) error { return txn(writing(nestedTxn(n, "none0"))) }},
-		{"open gRPC requests", 8192, 8193, "more than 128 MiB", func(n int) error {
-			return sendFrames(url, pb.KV_Put_FullMethodName, n, halfSent(1))
-		}},
-		{"half-sent messages of watches", 256, 260, "ENHANCE_YOUR_CALM", func(n int) error {
-			return sendFrames(url, pb.Watch_Watch_FullMethodName, n, halfSent(32))
-		}},
-		{"open JSON requests", 9, 10, "the open requests have", func(n int) error { return holdJSON(url, n, n == 9) }},
+		{"operations on ranges", 1024, 1025, "the limit is 1024", func(n int) error { return txn(writing(nestedTxn(n, "o"))) }},
+		{"parts of a message", 64_000, 300_000, "too many operations", func(n int) error { return txn(nestedTxn(n, "")) }},
 		{"canceled requests", 1000, 5000, waits, func(n int) error { return sendFrames(url, pb.KV_Put_FullMethodName, n, canceledPut) }},
 		{"headers", 1<<20 - 1000, 1<<20 + 5000, "431", func(n int) error { return getWithHeader(url, n) }},
 		{"silent connections", 1000, 1100, waits, func(n int) error { return besideSilent(url, n, n > 1024) }},
@@ -227,8 +190,8 @@ func processorTime(t *testing.T, m *processes.Member) time.Duration {
 	return time.Duration(stat.CPUTime() * float64(time.Second))
 }
 
-// TestLimits runs in 1 GiB of memory, and measures the refusals, with -overload.measure.
-func TestLimits(t *testing.T) {
+// TestLimitsOfOneRequest runs in 1 GiB of memory, and measures the refusals, with -overload.measure.
+func TestLimitsOfOneRequest(t *testing.T) {
 	t.Parallel()
 	binary := processes.Musterd(t)
 	if *measure {
@@ -255,19 +218,6 @@ func TestLimits(t *testing.T) {
 				t.Errorf("%s: the refusal has taken %v of processor time", l.name, processorTime(t, m)-before)
 			}
 		}
-		if !*measure {
-			return errorOf(kv.Txn(t.Context(), nestedTxn(64_000, "none0"))) // it does not write, so it has no such limit
-		}
-		return errors.Join(putAtOnce(t.Context(), kv), putAtOnce(t.Context(), kv, grpc.UseCompressor(gzip.Name)))
+		return errorOf(kv.Txn(t.Context(), nestedTxn(64_000, "o"))) // it does not write, so it has no limit for ranges
 	}))
-}
-
-// putAtOnce sends more than a member has memory. The requests must wait, and none is refused.
-func putAtOnce(ctx context.Context, kv pb.KVClient, options ...grpc.CallOption) error {
-	var puts errgroup.Group
-	value := make([]byte, 1_400_000)
-	for range 1000 {
-		puts.Go(func() error { return errorOf(kv.Put(ctx, &pb.PutRequest{Key: []byte("k"), Value: value}, options...)) })
-	}
-	return puts.Wait()
 }

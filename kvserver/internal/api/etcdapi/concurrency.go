@@ -20,7 +20,7 @@ import (
 // clients of the three given servers. Their calls are made in this process with the
 // context, and so with the identity, of the client that requested the lock. Waiting
 // ends with ctx.
-func registerConcurrency(ctx context.Context, server *grpc.Server, kv pb.KVServer, leases *leaseService, watches pb.WatchServer) {
+func registerConcurrency(ctx context.Context, server grpc.ServiceRegistrar, kv pb.KVServer, leases *leaseService, watches pb.WatchServer) {
 	client := clientv3.NewCtxClient(context.WithoutCancel(ctx))
 	client.KV = clientv3.NewKVFromKVClient(adapter.KvServerToKvClient(kv), client)
 	client.Lease = clientv3.NewLeaseFromLeaseClient(adapter.LeaseServerToLeaseClient(guardedLeases{leases}), client, time.Second)

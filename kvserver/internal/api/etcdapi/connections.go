@@ -4,11 +4,16 @@ import (
 	"context"
 
 	"google.golang.org/grpc/stats"
+
+	"muster/kvserver/internal/base/intake"
 )
 
 // connections lets a request of grpc-go see the end of its connection. The context of the request
 // ends before its response is sent.
-type connections struct{}
+type connections struct {
+	// intake counts the requests; nil for those that the relaying member has counted.
+	intake *intake.Account
+}
 
 type connectionKey struct{}
 
@@ -24,7 +29,11 @@ func connectionOf(ctx context.Context) (connection, bool) {
 }
 
 // TagConn implements stats.Handler.
-func (connections) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context {
+func (c connections) TagConn(ctx context.Context, conn *stats.ConnTagInfo) context.Context {
+	// The gateway has counted its requests as JSON. If they waited again, they would wait for themselves.
+	if isGateway := conn.RemoteAddr != nil && conn.RemoteAddr.Network() == "bufconn"; !isGateway {
+		ctx = c.intake.Connect(ctx)
+	}
 	open, end := context.WithCancel(context.Background())
 	return context.WithValue(ctx, connectionKey{}, connection{open, end})
 }

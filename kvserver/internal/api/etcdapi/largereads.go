@@ -2,11 +2,9 @@ package etcdapi
 
 import (
 	"context"
-	"errors"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
-	"google.golang.org/protobuf/proto"
 
 	"muster/kvserver/internal/base/budget"
 	"muster/kvserver/internal/network/rpcserver"
@@ -16,8 +14,6 @@ import (
 
 // budgetStep is how many bytes are charged at once, and reported as sent at once.
 const budgetStep = 64 << 10
-
-var errOverBudget = errors.New("the memory for large responses is in use")
 
 // budgetResponses returns the innermost interceptor. It turns a large response into a
 // *budget.Response.
@@ -76,12 +72,8 @@ func isFree(ctx context.Context, memory int) bool {
 
 // chargeWrite counts the response of a write that has returned many keys.
 func chargeWrite(ctx context.Context, responses *budget.Budget, response any) any {
-	switch response.(type) {
-	case *pb.PutResponse, *pb.DeleteRangeResponse, *pb.TxnResponse:
-		memory := 2 * proto.Size(response.(proto.Message)) // with its encoding
-		if !isFree(ctx, memory) {
-			return withHold(ctx, response, responses.Charge(budget.Connection(ctx), nil, int64(memory)))
-		}
+	if memory := budget.MemoryOf(response); !isFree(ctx, memory) {
+		return withHold(ctx, response, responses.Charge(budget.Connection(ctx), nil, int64(memory)))
 	}
 	return response
 }
@@ -136,7 +128,7 @@ func (r *meteredRead) Collect(bytes int) error {
 	}
 	if r.refused || !r.hold.Grow(int64(r.uncharged)) {
 		r.refused = true
-		return errOverBudget
+		return budget.ErrOverBudget
 	}
 	r.uncharged = 0
 	return nil

@@ -2,11 +2,8 @@ package etcdapi
 
 import (
 	"context"
-	"sync/atomic"
 
 	"golang.org/x/sync/semaphore"
-
-	"muster/kvserver/internal/replica"
 )
 
 const (
@@ -15,14 +12,11 @@ const (
 	// largeWritesInLog is how many bytes of large writes are replicated at a time: enough for one
 	// batch that is applied and two that are synced.
 	largeWritesInLog = 3 << 20
-	// maxLargeWrites is how many bytes of large writes may wait before more are refused.
-	maxLargeWrites = 256 << 20
 )
 
 // largeWrites queues large writes before the raft log, where small writes cannot overtake them.
 type largeWrites struct {
 	inLog *semaphore.Weighted
-	bytes atomic.Int64 // that wait or are replicated
 }
 
 func newLargeWrites() *largeWrites {
@@ -30,19 +24,8 @@ func newLargeWrites() *largeWrites {
 }
 
 // enter waits until a write may be proposed. Call leave when it is applied or has failed.
-func (w *largeWrites) enter(ctx context.Context, size int64) (err error) {
-	if w.bytes.Add(size) > maxLargeWrites {
-		err = replica.ErrTooManyRequests
-	} else {
-		err = timedOut(ctx, w.inLog.Acquire(ctx, min(size, largeWritesInLog)))
-	}
-	if err != nil {
-		w.bytes.Add(-size)
-	}
-	return err
+func (w *largeWrites) enter(ctx context.Context, size int64) error {
+	return timedOut(ctx, w.inLog.Acquire(ctx, min(size, largeWritesInLog)))
 }
 
-func (w *largeWrites) leave(size int64) {
-	w.inLog.Release(min(size, largeWritesInLog))
-	w.bytes.Add(-size)
-}
+func (w *largeWrites) leave(size int64) { w.inLog.Release(min(size, largeWritesInLog)) }

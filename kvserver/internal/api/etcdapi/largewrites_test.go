@@ -49,8 +49,8 @@ func TestSmallWritesPassLargeOnes(t *testing.T) {
 		<-time.After(time.Minute)
 		write(2, 2*largeWritesInLog, 1)
 		<-time.After(time.Minute)
-		if left := a.largeWrites.bytes.Load(); left != 0 {
-			t.Errorf("%d bytes are still counted", left)
+		if !a.largeWrites.inLog.TryAcquire(largeWritesInLog) {
+			t.Error("a write is still counted")
 		}
 	})
 }

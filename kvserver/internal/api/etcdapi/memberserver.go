@@ -32,7 +32,7 @@ func newMemberServer(ctx context.Context, a api, c Config, learner learnerRule, 
 }
 
 // registerData registers the services that any member can answer.
-func (a *api) registerData(ctx context.Context, server *grpc.Server, c Config) (*kvService, *leaseService, *watchService) {
+func (a *api) registerData(ctx context.Context, server grpc.ServiceRegistrar, c Config) (*kvService, *leaseService, *watchService) {
 	kv, leases, watches := &kvService{api: a, responses: c.Responses},
 		&leaseService{api: a, keeper: c.Leases, renewals: c.Renewals},
 		&watchService{api: a, watches: c.Watches, responses: c.Responses}

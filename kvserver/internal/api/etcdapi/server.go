@@ -26,6 +26,7 @@ import (
 	"muster/kvserver/internal/api/relay"
 	"muster/kvserver/internal/api/slowperiod"
 	"muster/kvserver/internal/base/budget"
+	"muster/kvserver/internal/base/intake"
 	"muster/kvserver/internal/base/periodic"
 	"muster/kvserver/internal/metrics"
 	"muster/kvserver/internal/network/rpcserver"
@@ -134,6 +135,8 @@ type Config struct {
 	SlowRequest time.Duration
 	// Responses bounds the memory of large responses; nil is no bound.
 	Responses *budget.Budget
+	// Intake bounds the memory of requests; nil is no bound.
+	Intake *intake.Account
 	// Compactor replicates the write of kube-apiserver's compactor, which is then exempt from the quota.
 	Compactor NoSpaceProposer
 	// Renewals replaces Replica.Linearize before the permission to renew a lease is checked.
@@ -171,7 +174,9 @@ type Frequent struct {
 func NewServer(ctx context.Context, c Config) (server *grpc.Server, frequent Frequent) {
 	a, limits := &api{replica: c.Replica, store: c.Store, limits: c.Limits, access: c.Access, logger: c.Logger, load: c.Load}, c.Limits
 	a.largeWrites, a.compactor, a.growth, a.relay = newLargeWrites(), c.Compactor, c.Growth, c.Redirector
-	options := append(c.Metrics.Options(), grpc.StreamInterceptor(rpcserver.Pace), grpc.ForceServerCodecV2(budgetCodec{c.Metrics.Codec(), c.Metrics.Sent}))
+	messages := rpcserver.Messages{MaxMessage: limits.MaxRequestBytes + MessageOverhead, Received: c.Metrics.Received}
+	options := append(c.Metrics.Options(), grpc.StreamInterceptor(messages.CountStream),
+		grpc.ForceServerCodecV2(budgetCodec{c.Metrics.Codec(), c.Metrics.Sent}))
 	if limits.KeepAliveMinTime > 0 {
 		options = append(options, grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: limits.KeepAliveMinTime}))
 	}
@@ -191,18 +196,18 @@ func NewServer(ctx context.Context, c Config) (server *grpc.Server, frequent Fre
 	streams := []grpc.StreamServerInterceptor{learner.stream, leaders.stream, a.guardStream}
 	server = grpc.NewServer(append(options,
 		grpc.Creds(c.Credentials),
-		grpc.StatsHandler(connections{}),
-		grpc.MaxRecvMsgSize(limits.MaxRequestBytes+MessageOverhead),
+		grpc.StatsHandler(connections{c.Intake}),
 		grpc.MaxConcurrentStreams(limits.MaxConcurrentStreams),
-		grpc.StaticStreamWindowSize(requestWindow), grpc.StaticConnWindowSize(requestWindow),
+		grpc.StaticStreamWindowSize(intake.Window), grpc.StaticConnWindowSize(requestWindow),
 		grpc.MaxHeaderListSize(http.DefaultMaxHeaderBytes),
 		grpc.ChainUnaryInterceptor(unary...),
 		grpc.ChainStreamInterceptor(streams...),
 	)...)
-	kv, leases, watches := a.registerData(ctx, server, c)
-	pb.RegisterClusterServer(server, &clusterService{api: a})
-	pb.RegisterMaintenanceServer(server, &maintenanceService{api: a})
-	healthpb.RegisterHealthServer(server, newHealth(ctx, c.Replica.Ready()))
+	counted := messages.Counted(server)
+	kv, leases, watches := a.registerData(ctx, counted, c)
+	pb.RegisterClusterServer(counted, &clusterService{api: a})
+	pb.RegisterMaintenanceServer(counted, &maintenanceService{api: a})
+	healthpb.RegisterHealthServer(counted, newHealth(ctx, c.Replica.Ready()))
 	c.Metrics.Know(server)
 	if c.Members != nil {
 		c.Members.Serve(newMemberServer(ctx, *a, c, learner, leaders))

@@ -31,12 +31,11 @@ type Gateway struct {
 	handler http.Handler
 	pipe    *bufconn.Listener
 	close   func() error
-	// Responses counts large responses, unless it is nil. Set it before the first request.
-	Responses *budget.Budget
 }
 
 // New returns a gateway to whatever gRPC server is served on Listener, and accepts messages of so many bytes.
-func New(maxMessage int) (*Gateway, error) {
+// It counts requests in the account of their context.
+func New(maxMessage int, responses *budget.Budget) (*Gateway, error) {
 	maxJSON := jsonOverhead * int64(maxMessage)
 	pipe := bufconn.Listen(pipeBytes)
 	conn, err := grpc.NewClient("passthrough:gateway",
@@ -50,12 +49,12 @@ func New(maxMessage int) (*Gateway, error) {
 	}
 	// The form of the JSON is etcd's: names as in the .proto files, nothing for
 	// a zero, unknown fields are passed over.
-	mux := runtime.NewServeMux(runtime.WithForwardResponseOption(charge), runtime.WithMarshalerOption(runtime.MIMEWildcard, &runtime.HTTPBodyMarshaler{
-		Marshaler: limitedJSON{bytes: maxJSON, Marshaler: &runtime.JSONPb{
-			MarshalOptions:   protojson.MarshalOptions{UseProtoNames: true},
-			UnmarshalOptions: protojson.UnmarshalOptions{DiscardUnknown: true},
-		}},
-	}))
+	marshaler := &runtime.HTTPBodyMarshaler{Marshaler: countedJSON{maxMessage: maxMessage, Marshaler: &runtime.JSONPb{
+		MarshalOptions:   protojson.MarshalOptions{UseProtoNames: true},
+		UnmarshalOptions: protojson.UnmarshalOptions{DiscardUnknown: true},
+	}}}
+	mux := runtime.NewServeMux(runtime.WithMarshalerOption(runtime.MIMEWildcard, marshaler),
+		runtime.WithErrorHandler(writeError), runtime.WithStreamErrorHandler(streamError))
 	for _, register := range []func(context.Context, *runtime.ServeMux, *grpc.ClientConn) error{
 		etcdgw.RegisterKVHandler,
 		etcdgw.RegisterWatchHandler,
@@ -72,7 +71,7 @@ func New(maxMessage int) (*Gateway, error) {
 		}
 	}
 	g := &Gateway{pipe: pipe, close: sync.OnceValue(conn.Close)}
-	g.handler = sockets(limitOpen(g.budgeted(mux), max(maxOpen, 2*maxJSON)), maxJSON)
+	g.handler = sockets(counted(mux, responses, maxJSON), maxJSON)
 	return g, nil
 }
 

@@ -1,93 +1,91 @@
 package gateway
 
 import (
+	"bytes"
+	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"sync"
-	"sync/atomic"
 
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
+	"google.golang.org/grpc/status"
 
 	"muster/kvserver/hint"
-	"muster/kvserver/internal/base/budget"
+	"muster/kvserver/internal/base/intake"
 )
 
 // jsonOverhead is how many times the largest gRPC message a request may have as JSON. Base64 needs four thirds.
 const jsonOverhead = 4
 
-// tooMuch has the fix in its text, because the client gets nothing else.
-func tooMuch(subject string, limit int64, fix string) error {
-	return errors.New(hint.Line(hint.Add(fmt.Errorf("musterd: %s more than %d bytes of JSON", subject, limit), "%s", fix)))
-}
-
-// limitedJSON refuses a request as soon as it has too many bytes. A stream can have any number of requests.
-type limitedJSON struct {
+// countedJSON decodes the requests of an exchange within the account. A stream can have any number of requests.
+type countedJSON struct {
 	runtime.Marshaler
-	bytes int64
+	maxMessage int
 }
 
 // NewDecoder implements runtime.Marshaler.
-func (m limitedJSON) NewDecoder(body io.Reader) runtime.Decoder {
-	limited := &io.LimitedReader{R: body}
-	decoder := m.Marshaler.NewDecoder(limited)
-	return runtime.DecoderFunc(func(into any) error {
-		if counted, ok := body.(*countedBody); ok {
-			counted.release(false) // the earlier request of a stream has been passed on
+func (m countedJSON) NewDecoder(body io.Reader) runtime.Decoder {
+	e := body.(*exchange)
+	var ahead []byte // was read with the last request
+	first := true
+	return runtime.DecoderFunc(func(into any) (err error) {
+		if !first {
+			e.Next() // the last request has been passed on
 		}
-		limited.N = m.bytes
-		err := decoder.Decode(into)
-		if err != nil && limited.N == 0 {
-			return tooMuch("the request has", m.bytes, "send less, or raise --max-request-bytes")
+		var text json.RawMessage
+		if text, ahead, err = m.read(e, ahead); err == nil {
+			e.Complete(len(text))
+			if err = e.BeforeJSON(e.ctx, text, m.maxMessage); err != nil {
+				_ = e.Refuse(err)
+			}
 		}
-		return err
+		if first = false; e.Refusal() != nil {
+			e.cancel() // a stream would otherwise go on, and ignore all further requests
+			return e.Refusal()
+		}
+		if err != nil {
+			e.Release()
+			return err
+		}
+		return m.Unmarshal(text, into)
 	})
 }
 
-// maxOpen is how many bytes of JSON the open requests may have together, before large ones are refused. They cannot
-// wait: net/http gives the requests of a connection one window, which those that wait would use up.
-const maxOpen = 64 << 20
-
-func limitOpen(next http.Handler, limit int64) http.Handler {
-	var all atomic.Int64
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body := &countedBody{ReadCloser: r.Body, all: &all, limit: limit}
-		defer body.release(true)
-		r = r.WithContext(r.Context()) // a copy
-		r.Body = body
-		next.ServeHTTP(w, r)
-	})
-}
-
-// countedBody adds what is read of one request to the sum of all.
-type countedBody struct {
-	io.ReadCloser
-	all   *atomic.Int64
-	limit int64
-
-	mu    sync.Mutex
-	own   int64
-	ended bool // the reader of a stream can outlast its handler
-}
-
-// Read implements io.Reader.
-func (b *countedBody) Read(p []byte) (int, error) {
-	n, err := b.ReadCloser.Read(p)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.ended {
-		return n, err
+// read returns the next request, and what follows it. Each request has a decoder of its own, which would keep its largest buffer.
+func (m countedJSON) read(body io.Reader, ahead []byte) (text json.RawMessage, rest []byte, err error) {
+	limit := jsonOverhead * int64(m.maxMessage)
+	earlier := bytes.NewReader(ahead)
+	limited := &io.LimitedReader{R: io.MultiReader(earlier, body), N: limit}
+	decoder := json.NewDecoder(limited)
+	if err := decoder.Decode(&text); err != nil {
+		if limited.N == 0 { // the fix is in the text, because the client gets nothing else
+			tooLarge := fmt.Errorf("musterd: the request has more than %d bytes of JSON", limit)
+			err = errors.New(hint.Line(hint.Add(tooLarge, "send less, or raise --max-request-bytes")))
+		}
+		return nil, nil, err
 	}
-	if b.own += int64(n); b.all.Add(int64(n)) > b.limit && b.own > budget.Free {
-		return 0, tooMuch("the open requests have", b.limit, "send fewer at a time")
-	}
-	return n, err
+	rest, err = io.ReadAll(io.MultiReader(decoder.Buffered(), earlier))
+	return text, rest, err
 }
 
-func (b *countedBody) release(ended bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.all.Add(-b.own)
-	b.own, b.ended = 0, b.ended || ended
+// refusalOr returns the refusal of the request if it has one. The generated code takes every error of a decoder for an
+// invalid request, which clients do not retry.
+func refusalOr(ctx context.Context, err error) error {
+	if e, ok := ctx.Value(exchangeKey{}).(*exchange); ok && e.Refusal() != nil {
+		return e.Refusal()
+	}
+	return err
+}
+
+func writeError(ctx context.Context, mux *runtime.ServeMux, m runtime.Marshaler, w http.ResponseWriter, r *http.Request, err error) {
+	if err = refusalOr(ctx, err); errors.Is(err, intake.ErrBusy) {
+		w.Header().Set("Retry-After", "1")
+	}
+	runtime.DefaultHTTPErrorHandler(ctx, mux, m, w, r, err)
+}
+
+func streamError(ctx context.Context, err error) *status.Status {
+	return status.Convert(refusalOr(ctx, err))
 }

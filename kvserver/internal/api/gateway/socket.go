@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"os"
 	"strings"
 	"time"
 
@@ -41,7 +42,7 @@ func sockets(next http.Handler, messageBytes int64) http.Handler {
 		}()
 		post := r.WithContext(ctx)
 		post.Method, post.Header, post.Body, post.ContentLength = http.MethodPost, headerOf(r), body, -1
-		next.ServeHTTP(&socketWriter{conn: conn, header: http.Header{}, cancel: cancel}, post)
+		next.ServeHTTP(&socketWriter{conn: conn, messages: messages, header: http.Header{}, cancel: cancel}, post)
 	})
 }
 
@@ -74,9 +75,10 @@ func copyMessages(to io.Writer, conn *websocket.Conn) {
 
 // socketWriter makes one message of each Write, except that of a delimiter.
 type socketWriter struct {
-	conn   *websocket.Conn
-	header http.Header
-	cancel context.CancelFunc
+	conn     *websocket.Conn
+	messages *io.PipeWriter // the body
+	header   http.Header
+	cancel   context.CancelFunc
 }
 
 // Write implements http.ResponseWriter.
@@ -102,4 +104,9 @@ func (w *socketWriter) Flush() {}
 // SetWriteDeadline is for http.ResponseController. Unlike that of the websocket, it also ends a write that has begun.
 func (w *socketWriter) SetWriteDeadline(at time.Time) error {
 	return w.conn.NetConn().SetWriteDeadline(at)
+}
+
+// SetReadDeadline is for http.ResponseController. It ends the body at once, and leaves the websocket open for the error.
+func (w *socketWriter) SetReadDeadline(time.Time) error {
+	return w.messages.CloseWithError(os.ErrDeadlineExceeded)
 }

@@ -75,10 +75,24 @@ func (h *keysHandler) serve(ctx context.Context, w http.ResponseWriter, method, 
 func (h *keysHandler) do(ctx context.Context, method string, p parsedKey) (*v2store.Event, error) {
 	switch method {
 	case http.MethodGet, http.MethodHead:
-		return h.get(ctx, p.path, p.recursive, p.quorum && method == http.MethodGet)
+		return h.list(ctx, p.path, p.recursive, p.quorum && method == http.MethodGet)
 	default:
 		return h.propose(ctx, p.request)
 	}
+}
+
+// list is get within the budget for responses.
+func (h *keysHandler) list(ctx context.Context, at string, recursive, quorum bool) (event *v2store.Event, err error) {
+	if err := h.awaitRead(ctx, quorum); err != nil {
+		return nil, err
+	}
+	e := ctx.Value(exchangeKey{}).(*exchange)
+	err = e.Build(e.ctx, func(collect func(int) error) (err error) {
+		event, err = h.Store.V2().List(at, recursive, time.Now(), collect)
+		return err
+	})
+	h.requests.read(err)
+	return event, err
 }
 
 // get reads a key. With quorum, the result contains all acknowledged writes.

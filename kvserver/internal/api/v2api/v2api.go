@@ -20,6 +20,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v2error"
 
+	"muster/kvserver/internal/base/budget"
 	"muster/kvserver/internal/base/memberid"
 	"muster/kvserver/internal/metrics"
 	"muster/kvserver/internal/replica"
@@ -57,6 +58,8 @@ type Config struct {
 	Timeout time.Duration
 	// MaxRequestBytes bounds an encoded write.
 	MaxRequestBytes int
+	// Responses bounds the memory of large responses. Requests count in the account of their context.
+	Responses *budget.Budget
 	// ClientCertAuth allows clients to identify themselves by the common name of their
 	// certificate.
 	ClientCertAuth bool
@@ -106,7 +109,7 @@ func New(config Config) *API {
 	mux.HandleFunc(authPath+"/users", accounts.users)
 	mux.HandleFunc(authPath+"/users/", accounts.users)
 	mux.HandleFunc(authPath+"/enable", accounts.enable)
-	return &API{Handler: clean(mux), hub: c.hub, stats: stats}
+	return &API{Handler: clean(c.counted(mux)), hub: c.hub, stats: stats}
 }
 
 // clean redirects requests whose path contains dots or empty parts, as etcd 3.4 does.

@@ -17,6 +17,7 @@ import (
 
 	"muster/kvserver"
 	"muster/kvserver/internal/api/v2api"
+	"muster/kvserver/internal/base/budget"
 	"muster/kvserver/internal/metrics"
 	"muster/kvserver/internal/replica"
 	"muster/kvserver/internal/store/machine"
@@ -106,7 +107,8 @@ func TestNoQuorum(t *testing.T) {
 	t.Parallel()
 	server, _ := startMusterd(t, nil)
 	api := v2api.New(v2api.Config{
-		Replica: lost{server.Replica()}, Store: server.Replica().Machine(), Name: "m0", Timeout: time.Second, BcryptCost: 4,
+		Responses: budget.New(1 << 20),
+		Replica:   lost{server.Replica()}, Store: server.Replica().Machine(), Name: "m0", Timeout: time.Second, BcryptCost: 4,
 		Metrics: metrics.NewReplica(nil), Counts: metrics.NewV2(nil), Logger: slog.New(slog.DiscardHandler), MaxRequestBytes: 1 << 20,
 	})
 	defer api.Close()

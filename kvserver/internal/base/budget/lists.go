@@ -2,7 +2,6 @@ package budget
 
 import (
 	"errors"
-	"runtime/debug"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -16,8 +15,8 @@ var (
 		"read them one by one")
 )
 
-// ListsLimit is how many bytes the lists of one transaction may have beside the largest. They are in memory twice.
-func ListsLimit() int64 { return min(Memory(), debug.SetMemoryLimit(-1)) / 4 }
+// ListsLimit is the memory that the lists of one transaction may take beside the largest.
+func ListsLimit() int64 { return Heap() / 4 }
 
 // Lists adds up the lists of one transaction. One list is at most as large as the data, but a transaction can ask
 // for the same keys many times.
@@ -28,11 +27,7 @@ type Lists struct {
 
 // Add returns ErrLists above the limit.
 func (l *Lists) Add(list *pb.RangeResponse) error {
-	const numbers = 16 // bytes, about; the exact size takes as long as the encoding
-	size := int64(0)
-	for _, kv := range list.GetKvs() {
-		size += int64(len(kv.GetKey()) + len(kv.GetValue()) + numbers)
-	}
+	size := int64(MemoryOf(list))
 	l.total, l.largest = l.total+size, max(l.largest, size)
 	return l.Err()
 }

@@ -5,6 +5,7 @@ import (
 	"math"
 	"os"
 	"path"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +17,9 @@ func DefaultSize() int64 { return min(Memory()/4, 512<<20) }
 // Memory returns the bytes that this process may use: the limit of its cgroup or the memory of the
 // machine, whichever is less. It is math.MaxInt64 if both are unknown.
 func Memory() int64 { return min(cgroupLimit(os.DirFS("/")), machineMemory()) }
+
+// Heap is Memory, or GOMEMLIMIT if that is less.
+func Heap() int64 { return min(Memory(), debug.SetMemoryLimit(-1)) }
 
 // cgroupLimit returns the lowest limit of the cgroup of this process and of its parents.
 func cgroupLimit(root fs.FS) int64 {

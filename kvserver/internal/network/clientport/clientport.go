@@ -19,6 +19,7 @@ import (
 	"github.com/soheilhy/cmux"
 	"golang.org/x/net/netutil"
 
+	"muster/kvserver/internal/base/intake"
 	"muster/kvserver/internal/network/quicksocket"
 	"muster/kvserver/internal/network/tlsbatch"
 	"muster/kvserver/sockets"
@@ -44,6 +45,8 @@ type Config struct {
 	Plain bool
 	// Handler answers what is not gRPC; nil if nothing else is served.
 	Handler http.Handler
+	// Intake is the account for the requests of HTTP connections, which their contexts then have. It may be nil.
+	Intake *intake.Account
 	// Restriction is for clients that must reach neither.
 	Restriction Restriction
 	// MaxConns bounds the connections that are open at a time; more wait in the
@@ -101,10 +104,17 @@ func Listen(address string, config Config) (*Port, error) {
 		mux:        cmux.New(listener),
 		restricted: newRestrictedServer(config),
 		http: &http.Server{
-			ConnContext: keepTLSState,
-			Protocols:   protocols, ReadHeaderTimeout: config.OpenTimeout, IdleTimeout: idleTimeout,
-			// Go takes anything above the largest int32 for its own default.
-			HTTP2:    &http.HTTP2Config{MaxConcurrentStreams: int(min(config.MaxConcurrentStreams, math.MaxInt32))},
+			ConnContext: func(ctx context.Context, conn net.Conn) context.Context {
+				return config.Intake.Connect(keepTLSState(ctx, conn))
+			},
+			Protocols: protocols, ReadHeaderTimeout: config.OpenTimeout, IdleTimeout: idleTimeout,
+			HTTP2: &http.HTTP2Config{
+				// Go takes anything above the largest int32 for its own default.
+				MaxConcurrentStreams: int(min(config.MaxConcurrentStreams, math.MaxInt32)),
+				// The account bounds the requests that wait. They must not use up the window of the connection, or the admitted
+				// ones could not end. Go accepts more than the 4 MiB that it documents.
+				MaxReceiveBufferPerStream: intake.Window, MaxReceiveBufferPerConnection: 1 << 30,
+			},
 			ErrorLog: slog.NewLogLogger(config.Logger.Handler(), slog.LevelDebug),
 		},
 	}, nil

@@ -3,6 +3,8 @@ package rpcserver
 import (
 	"net/http"
 	"sync"
+
+	"muster/kvserver/internal/base/intake"
 )
 
 // withBody runs a handler that reads the request's body while it arrives, beginning with what has
@@ -17,7 +19,6 @@ func (s *stream) withBody(handle func()) {
 		s.body.add(s.message, len(s.message))
 		s.message = nil
 	}
-	s.keepWindow()
 	s.written = sync.NewCond(&c.mu)
 	if s.handled = !s.ended; s.handled {
 		go handle()
@@ -68,7 +69,7 @@ func (b *body) Read(p []byte) (int, error) {
 	}
 	b.unread += n
 	credit := 0
-	if b.unread >= requestWindow/4 && b.err == nil {
+	if b.unread >= intake.Window/4 && b.err == nil {
 		credit, b.unread = b.unread, 0
 	}
 	b.mu.Unlock()
@@ -77,6 +78,9 @@ func (b *body) Read(p []byte) (int, error) {
 	}
 	return n, nil
 }
+
+// Abort implements intake.Source.
+func (b *body) Abort() { b.finish(intake.ErrBusy) }
 
 // Close implements io.Closer.
 func (b *body) Close() error {

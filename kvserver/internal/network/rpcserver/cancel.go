@@ -37,6 +37,7 @@ func (c *conn) awaitAbandoned() (err error) {
 // The lock is held.
 func (s *stream) returned() bool {
 	s.handled = false
+	s.request.Close()
 	if s.abandoned {
 		s.conn.abandoned--
 		select {
@@ -70,7 +71,9 @@ func (s *stream) end(reason error) {
 func (s *stream) remove() {
 	s.ended = true
 	delete(s.conn.streams, s.id)
-	s.leave()
+	if !s.handled { // a handler that still runs has the message
+		s.request.Close()
+	}
 	s.discard()
 }
 

@@ -24,6 +24,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 	"google.golang.org/protobuf/proto"
 
+	"muster/kvserver/internal/base/intake"
 	"muster/kvserver/internal/metrics"
 	"muster/kvserver/internal/network/rpcserver"
 )
@@ -84,10 +85,19 @@ type side struct {
 func newSide(t *testing.T, own bool) *side {
 	s := &side{listener: bufconn.Listen(32 << 10), registry: prometheus.NewRegistry()}
 	counts := metrics.NewRPC(s.registry, false)
-	general := grpc.NewServer(append(counts.Options(), grpc.StreamInterceptor(rpcserver.Pace), grpc.MaxRecvMsgSize(comparedMaxMessage),
-		grpc.StaticStreamWindowSize(1<<20), grpc.StaticConnWindowSize(1<<20))...)
-	pb.RegisterKVServer(general, scripted{})
-	pb.RegisterWatchServer(general, scripted{})
+	options := append(counts.Options(), grpc.MaxRecvMsgSize(comparedMaxMessage),
+		grpc.StaticStreamWindowSize(1<<20), grpc.StaticConnWindowSize(1<<20))
+	messages := rpcserver.Messages{MaxMessage: comparedMaxMessage, Received: counts.Received}
+	if own {
+		options = append(options, grpc.StreamInterceptor(messages.CountStream))
+	}
+	general := grpc.NewServer(options...)
+	registrar := grpc.ServiceRegistrar(general)
+	if own {
+		registrar = messages.Counted(general)
+	}
+	pb.RegisterKVServer(registrar, scripted{})
+	pb.RegisterWatchServer(registrar, scripted{})
 	counts.Know(general)
 	t.Cleanup(general.Stop)
 	if !own {
@@ -96,7 +106,7 @@ func newSide(t *testing.T, own bool) *side {
 	}
 	config := rpcserver.Config{
 		Methods: rpcserver.Methods{}, Streams: rpcserver.Streams{}, Others: general, Sent: counts.Sent, Received: counts.Received,
-		MaxMessage: comparedMaxMessage, MaxHeader: 1 << 20, MaxStreams: math.MaxUint32,
+		MaxMessage: comparedMaxMessage, MaxHeader: 1 << 20, MaxStreams: math.MaxUint32, Intake: intake.New(intake.LimitsFor(64 << 30)),
 	}
 	config.Methods.Add(&pb.KV_ServiceDesc, scripted{}, counts.Unary(), "Put")
 	config.Streams.Add(&pb.Watch_ServiceDesc, scripted{}, counts.Streams(), "Watch")

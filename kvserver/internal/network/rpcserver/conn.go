@@ -14,14 +14,15 @@ import (
 	"golang.org/x/net/http2"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/peer"
+
+	"muster/kvserver/internal/base/intake"
 )
 
 const (
 	readBuffer = 8 << 10
 	// frameSize is the largest frame that both sides send; the default of HTTP/2.
 	frameSize = 16 << 10
-	// requestWindow is how many bytes of a request, and of all requests of a connection, a client may
-	// send before the server has read them.
+	// requestWindow is how many bytes of all its requests a client may send before the server has read them.
 	requestWindow = 1 << 20
 	// defaultWindow is the window of a connection before the first update.
 	defaultWindow = 1<<16 - 1
@@ -36,6 +37,7 @@ type conn struct {
 	raw    net.Conn
 	ctx    context.Context // of all requests; has the peer
 	cancel context.CancelFunc
+	sender *intake.Sender
 
 	// Only the reading goroutine uses these.
 	reader *bufio.Reader
@@ -52,7 +54,6 @@ type conn struct {
 
 	mu     sync.Mutex
 	output output
-	intake intake
 	probed bool // a windowProbe waits for its answer
 
 	streams map[uint32]*stream // that have not ended on both sides
@@ -74,8 +75,8 @@ func newConn(s *Server, raw net.Conn) *conn {
 	if state := tlsState(raw); state != nil {
 		from.AuthInfo = credentials.TLSInfo{State: *state, CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}}
 	}
-	c.ctx, c.cancel = context.WithCancel(peer.NewContext(s.base, from))
-	c.output.room.L, c.intake.inAll = &c.mu, &s.admitted
+	c.ctx, c.cancel = context.WithCancel(s.config.Intake.Connect(peer.NewContext(s.base, from)))
+	c.output.room.L, c.sender = &c.mu, intake.SenderOf(c.ctx)
 	c.reader = bufio.NewReaderSize(raw, readBuffer)
 	c.framer = http2.NewFramer(io.Discard, c.reader)
 	c.framer.SetReuseFrames()
@@ -130,7 +131,7 @@ func (c *conn) greet() error {
 		return http2.ConnectionError(http2.ErrCodeProtocol)
 	}
 	settings := []http2.Setting{
-		{ID: http2.SettingInitialWindowSize, Val: requestWindow},
+		{ID: http2.SettingInitialWindowSize, Val: intake.Window},
 		{ID: http2.SettingMaxHeaderListSize, Val: uint32(c.server.config.MaxHeader)},
 	}
 	if c.server.config.MaxStreams != math.MaxUint32 {
@@ -274,7 +275,8 @@ func (c *conn) open(id uint32, ended bool) error {
 	if timeout > 0 {
 		s.deadline = time.Now().Add(timeout)
 	}
-	s.left.Store(requestWindow)
+	s.left.Store(intake.Window)
+	s.request.Begin(c.sender, s)
 	c.mu.Lock()
 	if c.draining || uint64(len(c.streams)) >= uint64(c.server.config.MaxStreams) {
 		c.mu.Unlock()
@@ -342,6 +344,7 @@ func (c *conn) completed(s *stream) error {
 		s.body.finish(io.EOF)
 		return nil
 	}
+	s.request.Arrived()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !s.ended {

@@ -25,13 +25,12 @@ const (
 
 // head has the header fields of requests. Requests with the same fields share one.
 type head struct {
-	fields  []hpack.HeaderField // without grpc-timeout
-	path    string
-	method  Method                        // nil if the request is not for one
-	stream  func(grpc.ServerStream) error // as above
-	ctx     context.Context               // has the metadata and the peer
-	length  int64                         // content-length, -1 if unknown
-	unpacks bool                          // it is compressed, and for a method that is served here otherwise
+	fields []hpack.HeaderField // without grpc-timeout
+	path   string
+	method Method                        // nil if the request is not for one
+	stream func(grpc.ServerStream) error // as above
+	ctx    context.Context               // has the metadata and the peer
+	length int64                         // content-length, -1 if unknown
 }
 
 // fieldReader decodes the header fields of requests.
@@ -118,7 +117,6 @@ func (r *fieldReader) newHead() (*head, bool) {
 	plain := true // gRPC without what only grpc-go can do
 	md := metadata.MD{}
 	verb, kind := "", ""
-	compressed := false
 	for _, f := range h.fields {
 		switch f.Name {
 		case ":method":
@@ -134,7 +132,7 @@ func (r *fieldReader) newHead() (*head, bool) {
 		case "content-type":
 			kind = f.Value
 		case "grpc-encoding":
-			plain, compressed = plain && f.Value == "identity", compressed || f.Value != "identity"
+			plain = plain && f.Value == "identity"
 		}
 		if strings.HasSuffix(f.Name, "-bin") {
 			plain = false
@@ -146,7 +144,6 @@ func (r *fieldReader) newHead() (*head, bool) {
 	if plain && verb == http.MethodPost && (kind == grpcType || kind == grpcType+"+proto") {
 		h.method, h.stream = r.methods[h.path], r.streams[h.path]
 	}
-	h.unpacks = compressed && r.methods[h.path] != nil
 	h.ctx = metadata.NewIncomingContext(r.base, md)
 	if r.prepare != nil {
 		h.ctx = r.prepare(h.ctx)

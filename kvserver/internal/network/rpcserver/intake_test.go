@@ -3,6 +3,7 @@ package rpcserver_test
 import (
 	"context"
 	"encoding/binary"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -12,12 +13,13 @@ import (
 
 	"muster/kvserver/internal/network/rpcserver"
 	"muster/kvserver/test/support/randomtest"
+	"muster/kvserver/test/support/wait"
 )
 
 // The client sends its requests in turns, so all are half sent before the first one ends.
 func TestLargeRequestsWaitInTheClient(t *testing.T) {
 	t.Parallel()
-	const size, requests, admitted = 2 << 20, 100, 15
+	const size, requests, admitted = 2 << 20, 100, 16 // a connection gets half of the limit
 	arrived, release := make(chan struct{}, requests), make(chan struct{})
 	conn := start(t, func(config *rpcserver.Config) {
 		config.Methods["/etcdserverpb.KV/Txn"] = func(context.Context, func(any) error) (any, error) {
@@ -49,7 +51,7 @@ func TestLargeRequestsWaitInTheClient(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, stream := range []pb.Watch_WatchClient{earlier, later} {
-		create := &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: []byte(strings.Repeat("k", size))}}
+		create := &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: []byte(strings.Repeat("k", 60_000))}}
 		if err := stream.Send(&pb.WatchRequest{RequestUnion: create}); err != nil {
 			t.Fatal(err)
 		}
@@ -77,25 +79,15 @@ func TestSlowSendersBlockNobody(t *testing.T) {
 			slow.must(err)
 			slow.must(slow.WriteData(id, false, binary.BigEndian.AppendUint32([]byte{0}, uint32(maxMessage/2+random.IntN(maxMessage/2)))))
 		}
-		for narrowed := false; !narrowed; {
-			frame, err := slow.ReadFrame()
-			slow.must(err)
-			if settings, ok := frame.(*http2.SettingsFrame); ok {
-				window, _ := settings.Value(http2.SettingInitialWindowSize)
-				narrowed = window == 64<<10
-			}
+	}
+	wait.NoError(t, "requests to wait", func() error {
+		if stats := s.intake.Stats(); stats.Waiting < 50 {
+			return fmt.Errorf("%+v", stats)
 		}
-	}
+		return nil
+	})
 	kv := pb.NewKVClient(s.dial(t))
-	var all errgroup.Group
-	for range 50 {
-		value := make([]byte, random.IntN(1<<(10+random.IntN(13))))
-		all.Go(func() error {
-			_, err := kv.Put(t.Context(), &pb.PutRequest{Key: []byte("k"), Value: value})
-			return err
-		})
-	}
-	if err := all.Wait(); err != nil {
+	if _, err := kv.Put(t.Context(), &pb.PutRequest{Key: []byte("k"), Value: make([]byte, maxMessage/2)}); err != nil {
 		t.Error(err)
 	}
 }
@@ -116,7 +108,7 @@ func TestHalfSentRequestsAreBounded(t *testing.T) {
 		frame, err := c.ReadFrame()
 		c.must(err)
 		if answer, ok := frame.(*http2.HeadersFrame); ok {
-			if open := answer.StreamID / 2; open != 8192 {
+			if open := answer.StreamID / 2; open != 16<<20/8*7/uint32(len(beginning)) {
 				t.Errorf("the first refusal comes after %d requests", open)
 			}
 			return

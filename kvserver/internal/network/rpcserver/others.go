@@ -3,9 +3,12 @@ package rpcserver
 import (
 	"context"
 	"errors"
+	"io"
 	"net/http"
 	"net/url"
 	"strings"
+
+	"golang.org/x/net/http2"
 )
 
 // unsentBody is how much of a response waits for the client before the handler has to wait.
@@ -16,11 +19,13 @@ func (s *stream) passOn() {
 	c := s.conn
 	w := &responseWriter{stream: s, header: http.Header{}}
 	defer s.call.end(context.Canceled)
-	if s.head.unpacks {
-		s.awaitAdmission()
-	}
 	ctx := context.WithValue(s, http.LocalAddrContextKey, c.raw.LocalAddr())
-	if request, err := s.request(ctx); err != nil {
+	if s.request.IsLarge() { // its bytes are here already, and must not wait again as if they were not
+		ctx = context.WithValue(ctx, requestKey{}, &s.request)
+	} else {
+		s.request.Close()
+	}
+	if request, err := s.httpRequest(ctx); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 	} else {
 		c.server.config.Others.ServeHTTP(w, request)
@@ -28,8 +33,8 @@ func (s *stream) passOn() {
 	w.finish()
 }
 
-// request returns the request as net/http has it.
-func (s *stream) request(ctx context.Context) (*http.Request, error) {
+// httpRequest returns the request as net/http has it.
+func (s *stream) httpRequest(ctx context.Context) (*http.Request, error) {
 	r := &http.Request{
 		Proto: "HTTP/2.0", ProtoMajor: 2, Header: http.Header{}, Body: s.body, ContentLength: s.head.length,
 		RemoteAddr: s.conn.raw.RemoteAddr().String(), TLS: tlsState(s.conn.raw), RequestURI: s.head.path,
@@ -57,8 +62,20 @@ func (s *stream) request(ctx context.Context) (*http.Request, error) {
 	if err != nil {
 		r.URL = &url.URL{Path: s.head.path} // gRPC has an answer for unknown methods
 	}
-	r.Body = newPacedBody(s.body, s.conn.server.config.MaxMessage)
-	return r.WithContext(context.WithValue(ctx, pacedBodyKey{}, r.Body)), nil
+	r.Body = grpcBody{s.body}
+	return r.WithContext(ctx), nil
+}
+
+// grpcBody reports a canceled request in the form that grpc-go does not take for a broken connection.
+type grpcBody struct{ io.ReadCloser }
+
+// Read implements io.Reader.
+func (b grpcBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if err != nil && !errors.Is(err, io.EOF) {
+		err = http2.StreamError{Code: http2.ErrCodeCancel}
+	}
+	return n, err
 }
 
 // responseWriter is an http.ResponseWriter for one request.

@@ -10,11 +10,11 @@ import (
 	"net"
 	"net/http"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
 
+	"muster/kvserver/internal/base/intake"
 	"muster/kvserver/internal/base/platform"
 )
 
@@ -27,8 +27,10 @@ type Config struct {
 	// Prepare adds what handlers derive from the header fields to the context. It is called once for
 	// all requests of a connection with the same fields. Nil adds nothing.
 	Prepare func(ctx context.Context) context.Context
-	// Others gets every other request.
+	// Others gets every other request. Its context has the sender; see Messages.Counted.
 	Others http.Handler
+	// Intake is the account of the requests; nil is no bound.
+	Intake *intake.Account
 	// MaxMessage bounds a request in bytes, and MaxHeader its header fields.
 	MaxMessage, MaxHeader int
 	// MaxStreams bounds the requests in progress on one connection.
@@ -43,6 +45,8 @@ type Config struct {
 	// Platform is nil, except in a simulation.
 	Platform *platform.Platform
 }
+
+func (c *Config) messages() Messages { return Messages{MaxMessage: c.MaxMessage, Received: c.Received} }
 
 // Method handles one unary method. Decode reads the request into a message.
 type Method func(ctx context.Context, decode func(message any) error) (response any, err error)
@@ -59,8 +63,6 @@ type Server struct {
 	base    context.Context // of all requests
 	cancel  context.CancelFunc
 	workers *workers
-	// admitted is the size of the large requests of all connections; see intake.
-	admitted atomic.Int64
 
 	mu        sync.Mutex
 	listeners map[net.Listener]struct{}

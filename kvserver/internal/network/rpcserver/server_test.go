@@ -23,7 +23,9 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
+	"muster/kvserver/internal/base/intake"
 	"muster/kvserver/internal/network/rpcserver"
+	"muster/kvserver/test/support/wait"
 )
 
 func kv(key, value string) *mvccpb.KeyValue {
@@ -71,14 +73,19 @@ type server struct {
 	*service
 	address string
 	others  *grpc.Server
+	intake  *intake.Account
 }
 
 func start(t *testing.T, change func(*rpcserver.Config)) *server {
 	t.Helper()
-	s := &server{service: &service{waiting: make(chan context.Context, 1)}, others: grpc.NewServer(grpc.MaxRecvMsgSize(maxMessage))}
-	pb.RegisterKVServer(s.others, s.service)
+	s := &server{service: &service{waiting: make(chan context.Context, 1)}}
+	s.intake = intake.New(intake.Limits{Small: 16 << 20, Admitted: 64 << 20, Waiting: 64 << 20})
+	messages := rpcserver.Messages{MaxMessage: maxMessage}
+	s.others = grpc.NewServer(grpc.StreamInterceptor(messages.CountStream))
+	pb.RegisterKVServer(messages.Counted(s.others), s.service)
 	pb.RegisterWatchServer(s.others, s.service)
 	config := rpcserver.Config{Methods: rpcserver.Methods{}, Streams: rpcserver.Streams{}, Others: s.others, MaxMessage: maxMessage, MaxHeader: 1 << 20, MaxStreams: math.MaxUint32}
+	config.Intake = s.intake
 	config.Methods.Add(&pb.KV_ServiceDesc, s.service, nil, "Put")
 	config.Streams.Add(&pb.Watch_ServiceDesc, s.service, nil, "Watch")
 	if change != nil {
@@ -98,6 +105,12 @@ func start(t *testing.T, change func(*rpcserver.Config)) *server {
 		if err := <-ended; !errors.Is(err, net.ErrClosed) {
 			t.Errorf("serve: %v", err)
 		}
+		wait.NoError(t, "the account to be empty", func() error {
+			if left := s.intake.Stats(); left.Used != 0 || left.Waiting != 0 {
+				return fmt.Errorf("%+v", left)
+			}
+			return nil
+		})
 	})
 	return s
 }

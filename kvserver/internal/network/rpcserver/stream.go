@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/kvserver/internal/base/budget"
+	"muster/kvserver/internal/base/intake"
 )
 
 // prefixSize is the size of what comes before each gRPC message: whether it is compressed, and its
@@ -25,10 +26,13 @@ type stream struct {
 	conn *conn
 	id   uint32
 	head *head
+	// request counts a message for a Method until its handler has ended.
+	request intake.Request
 
 	// Only the reading goroutine writes these.
 	received int64
 	complete bool // also written under the lock
+	asked    bool // for the admission of a large request
 	message  message
 	body     *body        // unless the request has one message for a Method
 	left     atomic.Int64 // of the request's window
@@ -38,7 +42,6 @@ type stream struct {
 	handled   bool // by a goroutine
 	abandoned bool // counted in conn.abandoned
 
-	portion portion
 	hold    *budget.Hold // of a large response
 	untaken int64        // counted in conn.untaken
 
@@ -89,11 +92,6 @@ func (s *stream) receive(data []byte, size int) error {
 		return http2.StreamError{StreamID: s.id, Code: http2.ErrCodeFlowControl}
 	}
 	if s.body != nil {
-		// A reader collects a whole message, whatever the window is. grpc-go does not tell when it has taken one, so
-		// only its first one counts.
-		if (s.head.stream != nil || s.received <= int64(s.conn.server.config.MaxMessage)) && s.count(len(data), 0) != nil {
-			return http2.StreamError{StreamID: s.id, Code: http2.ErrCodeEnhanceYourCalm}
-		}
 		s.body.add(data, size)
 		return nil
 	}
@@ -104,7 +102,7 @@ func (s *stream) receive(data []byte, size int) error {
 	whole := 0
 	if len(s.message) >= prefixSize {
 		length, plain := s.message.size()
-		if err := s.conn.checkSize(length); err != nil {
+		if err := s.conn.server.config.messages().checkSize(length); err != nil {
 			s.refuse(err)
 			return nil
 		}
@@ -131,14 +129,6 @@ func (s *stream) credit(bytes int) {
 		c.output.windowUpdate(s.id, uint32(bytes))
 		c.flushLater()
 	}
-}
-
-// checkSize returns grpc-go's error for a message of a client that is too large.
-func (c *conn) checkSize(size int) error {
-	if most := c.server.config.MaxMessage; size > most || size < 0 {
-		return status.Errorf(codes.ResourceExhausted, "grpc: received message larger than max (%d vs. %d)", size, most)
-	}
-	return nil
 }
 
 // refuse answers a request that has no handler yet.
@@ -215,18 +205,7 @@ func (c *conn) encodeResponse(response any) (first message, rest [][]byte, err e
 
 func (s *stream) decode(into any) error {
 	defer func() { recycle(s.message); s.message = nil }()
-	return s.conn.decode(s.message[prefixSize:], into)
-}
-
-// decode reads a message of the client, and counts its bytes.
-func (c *conn) decode(data []byte, into any) error {
-	if count := c.server.config.Received; count != nil {
-		count(len(data))
-	}
-	if err := proto.Unmarshal(data, into.(proto.Message)); err != nil {
-		return status.Errorf(codes.Internal, "grpc: failed to unmarshal the received message: %v", err)
-	}
-	return nil
+	return s.conn.server.config.messages().decode(s, &s.request, s.message[prefixSize:], into)
 }
 
 // encode returns a message with its prefix.

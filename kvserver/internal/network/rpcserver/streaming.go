@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"math"
-	"slices"
 
 	"golang.org/x/net/http2"
 	"google.golang.org/grpc"
@@ -15,11 +14,13 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"muster/kvserver/internal/base/budget"
+	"muster/kvserver/internal/base/intake"
 )
 
 // serverStream is the grpc.ServerStream of a stream.
 type serverStream struct {
 	*stream
+	inbox   inbox
 	started bool // the fields before the first message are sent
 }
 
@@ -34,7 +35,11 @@ func (s *stream) handleStream() {
 		s.conn.mu.Unlock()
 	})
 	defer stop()
-	call := &serverStream{stream: s}
+	call := &serverStream{stream: s, inbox: inbox{
+		Messages: s.conn.server.config.messages(), ctx: s, request: &intake.Request{}, free: uncounted,
+		fill: func(p []byte) error { _, err := io.ReadFull(s.body, p); return err },
+	}}
+	call.inbox.request.Begin(s.conn.sender, s.body)
 	err := s.head.stream(call)
 	c := s.conn
 	c.mu.Lock()
@@ -198,7 +203,8 @@ func (s *serverStream) awaitClient() error {
 // RecvMsg implements grpc.ServerStream. It returns io.EOF after the last message. As in grpc-go,
 // another error ends the stream with that status, whatever the method returns.
 func (s *serverStream) RecvMsg(m any) error {
-	err := s.read(m)
+	err := s.inbox.read(m)
+	s.inbox.request.Release()
 	if err == nil || errors.Is(err, io.EOF) {
 		return err
 	}
@@ -209,43 +215,4 @@ func (s *serverStream) RecvMsg(m any) error {
 		s.finish(failure(err, !s.started))
 	}
 	return err
-}
-
-func (s *serverStream) read(m any) error {
-	var prefix [prefixSize]byte
-	if _, err := io.ReadFull(s.body, prefix[:]); err != nil {
-		return ended(err)
-	}
-	size, plain := message(prefix[:]).size()
-	if err := s.conn.checkSize(size); err != nil {
-		return err
-	}
-	data := newBuffer()
-	defer func() { recycle(data) }()
-	for len(data) < size { // the memory follows the bytes that have come, not those that were announced
-		had, step := len(data), min(size-len(data), max(len(data), frameSize))
-		data = slices.Grow(data, step)[:had+step]
-		switch _, err := io.ReadFull(s.body, data[had:]); {
-		case errors.Is(err, io.EOF):
-			return ended(io.ErrUnexpectedEOF)
-		case err != nil:
-			return ended(err)
-		}
-	}
-	s.taken(prefixSize + size)
-	if !plain {
-		return status.Error(codes.Internal, "grpc: compressed flag set with identity or empty encoding")
-	}
-	return s.conn.decode(data, m)
-}
-
-// ended returns the error for the end of the body.
-func ended(err error) error {
-	switch {
-	case errors.Is(err, io.EOF):
-		return io.EOF
-	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
-		return status.FromContextError(err).Err()
-	}
-	return status.Error(codes.Internal, err.Error())
 }

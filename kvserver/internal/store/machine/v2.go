@@ -19,8 +19,14 @@ type V2 struct{ m *Machine }
 func (m *Machine) V2() V2 { return V2{m: m} }
 
 // Get is v2tree.Tree.Get. The error can be ErrClosed, too.
-func (v V2) Get(path string, recursive bool, now time.Time) (e *v2store.Event, err error) {
+func (v V2) Get(path string, recursive bool, now time.Time) (*v2store.Event, error) {
+	return v.List(path, recursive, now, nil)
+}
+
+// List is Get with v2tree.Tree.Collect.
+func (v V2) List(path string, recursive bool, now time.Time, collect func(bytes int) error) (e *v2store.Event, err error) {
 	err = v.read(func(t *v2tree.Tree) error {
+		t.Collect = collect
 		e, err = t.Get(path, recursive, now)
 		return err
 	})

@@ -1,6 +1,10 @@
 package mvcc
 
-import "context"
+import (
+	"context"
+
+	"muster/kvserver/internal/base/budget"
+)
 
 // Meter is told about the memory of the keys that a range collects.
 type Meter interface {
@@ -22,8 +26,4 @@ func meterOf(ctx context.Context) Meter {
 	return unmetered{}
 }
 
-// decodedSize is the memory of a record as a KeyValue, and of the encoding that is made to send it.
-func decodedSize(r Record) int {
-	const overhead = 160
-	return overhead + 2*(len(r.Key)+len(r.Value))
-}
+func decodedSize(r Record) int { return budget.KeyMemory(len(r.Key), len(r.Value)) }

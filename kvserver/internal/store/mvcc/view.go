@@ -89,6 +89,10 @@ func (v View) VisitNumbers(ctx context.Context, key, end []byte, fn func(Record)
 // walk is visit that leaves it to fn to read the values.
 func (v View) walk(ctx context.Context, key, end []byte, rev int64, fn func(version) (bool, error)) error {
 	if len(end) != 0 {
+		// A scan looks at its context only now and then, and a transaction can have thousands of short ones.
+		if err := ctx.Err(); err != nil {
+			return err
+		}
 		rows, isKept := v.keptRows(key, end, rev)
 		if !isKept {
 			return v.scan(ctx, key, end, rev, fn)

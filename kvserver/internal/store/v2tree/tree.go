@@ -21,6 +21,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v2store"
 	"google.golang.org/protobuf/proto"
 
+	"muster/kvserver/internal/base/budget"
 	"muster/kvserver/internal/store/v2tree/v2pb"
 )
 
@@ -51,6 +52,8 @@ const firstIndex = 3
 type Tree struct {
 	r    pebble.Reader
 	head *v2pb.Head
+	// Collect, unless it is nil, is told the memory of each node that Get lists. Its error ends the Get.
+	Collect func(bytes int) error
 }
 
 // Open returns the tree of a store, or of an indexed batch. The reader must not
@@ -166,6 +169,11 @@ func (t *Tree) children(dir string, recursive bool, now time.Time) (v2store.Node
 	err := t.each(dir, func(at string, n *v2pb.Node) error {
 		if strings.HasPrefix(path.Base(at), "_") {
 			return nil
+		}
+		if t.Collect != nil {
+			if err := t.Collect(budget.KeyMemory(len(at), len(n.GetValue()))); err != nil {
+				return err
+			}
 		}
 		node := external(at, n, now)
 		nodes = append(nodes, node)
