@@ -20,7 +20,7 @@ import (
 const variablePrefix = "ETCD_"
 
 // Each of these in the environment turns the default of its flag on. muster sets them
-// in its unit and its image: etcd and earlier releases would refuse the flag, and an ETCD_ variable
+// in its unit and its image: etcd would refuse the flag, and an ETCD_ variable
 // would conflict with the flag in an inventory.
 const (
 	autoDisarmDefault = "MUSTERD_AUTO_DISARM_NOSPACE=true"

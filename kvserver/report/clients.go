@@ -17,7 +17,6 @@ type ClientCertificate struct {
 	// Seen is when the client last had a connection.
 	Seen time.Time `json:"seen"`
 	// Refused reports that the member has refused its last connection, because the certificate has expired.
-	// Releases before 0.10.0 do not report such clients.
 	Refused bool `json:"refused,omitempty"`
 }
 

@@ -2,8 +2,7 @@ package report
 
 import "time"
 
-// ConditionPath is the route of Condition on the metrics port and the client port. Releases before
-// 0.5.0 answer 404.
+// ConditionPath is the route of Condition on the metrics port and the client port.
 const ConditionPath = "/condition"
 
 // StoreVerified is the metric of Condition.Verified.
@@ -34,15 +33,13 @@ type Condition struct {
 	// SlowPeriods are the latest 100 of the last day, oldest first.
 	SlowPeriods []SlowPeriod `json:"slowPeriods,omitempty"`
 	// Verified is the end of the last pass that has read all values, also from before Started. Damage names
-	// the wrong value at which the running pass has stopped. Releases before 0.6.0 send neither field.
+	// the wrong value at which the running pass has stopped.
 	Verified time.Time `json:"verified,omitzero"`
 	Damage   string    `json:"damage,omitempty"`
 	// BackupError says in one line why the leader's last attempt to write the continuous backup has
-	// failed, and BackupHint how to correct that. Both are empty if it has not, and before release 0.6.0.
+	// failed, and BackupHint how to correct that. Both are empty if it has not.
 	BackupError string `json:"backupError,omitempty"`
 	BackupHint  string `json:"backupHint,omitempty"`
-
-	// Releases before 0.7.0 send none of the following fields.
 
 	// Copied reports that the store has come from another member, and is not yet known to equal those of
 	// the others. It does not count when the keys of members differ.
@@ -54,17 +51,12 @@ type Condition struct {
 	// ProcessorWait is about how long a write has lately waited for a processor. Sync includes such waits.
 	ProcessorWait time.Duration `json:"processorWait,omitempty"`
 
-	// Releases before 0.8.0 send none of the following fields.
-
 	// CheckSkipped says why the member has given up its last check of its own data, and BackupCheckSkipped its last
 	// check of the continuous backup. It tries both again.
 	CheckSkipped       string `json:"checkSkipped,omitempty"`
 	BackupCheckSkipped string `json:"backupCheckSkipped,omitempty"`
 
-	// Releases before 0.9.0 send none of the following fields.
-
 	// Clients has the certificates that are due, for each name and address of a client, and a few that end next.
-	// Release 0.9.0 sends the one that ends first for each name, and only the first ten of those.
 	Clients []ClientCertificate `json:"clients,omitempty"`
 }
 

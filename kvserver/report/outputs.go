@@ -19,7 +19,7 @@ type Data struct {
 	Voters int  `json:"voters,omitempty"`
 	Votes  bool `json:"votes,omitempty"`
 	// History is the ID of the data in hexadecimal, Lineage identifies the entries that are known
-	// to be applied, and Revision is the one after them. Earlier releases have none, and etcd only a Revision.
+	// to be applied, and Revision is the one after them. Data from before 0.3.0 has none, and etcd only a Revision.
 	History  string `json:"history,omitempty"`
 	Lineage  string `json:"lineage,omitempty"`
 	Revision int64  `json:"revision,omitempty"`
@@ -48,8 +48,6 @@ type Span struct {
 	To        time.Time `json:"to"` // of the last write
 	Index     uint64    `json:"index"`
 	Snapshots int       `json:"snapshots"`
-
-	// The musterd of an earlier release reports none of the following.
 
 	// History names the history that the span is a part of.
 	History string `json:"history,omitempty"`

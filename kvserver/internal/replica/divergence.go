@@ -159,9 +159,8 @@ func (c *historyCheck) differing() []uint64 {
 // errOverwrites refuses the messages of a leader that lacks applied entries of this member.
 var errOverwrites = errors.New("the leader's log contradicts entries that this member has applied")
 
-// screen returns an error for a raft message that raft must not see. It covers the leaders that
-// the introductions do not: one that is elected while its connection is open, and one of an
-// earlier release.
+// screen returns an error for a raft message that raft must not see. It covers the leader that
+// the introductions do not: one that is elected while its connection is open.
 func (c *historyCheck) screen(command any) error {
 	if c.overwritten.Load() {
 		return errOverwrites

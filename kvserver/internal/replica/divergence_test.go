@@ -118,7 +118,7 @@ func TestMemberWithAnotherHistoryStops(t *testing.T) {
 	}
 }
 
-// The leader may be of an earlier release, or be elected while its connection is open.
+// The leader may be elected while its connection is open.
 func TestLeaderCannotOverwriteAppliedEntries(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -24,7 +24,7 @@ import (
 // A member that has lost its leader asks the others. When a quorum has lost it, the
 // member with the newest log starts an election as in a leadership transfer, so that
 // no member refuses it because of the old leader. raft's votes alone decide whether
-// it wins. If members do not support this question, raft's timers start elections.
+// it wins. If the answers do not arrive, raft's timers start elections.
 type elector struct {
 	*engine
 	peers *peers
@@ -212,7 +212,7 @@ func (e *elector) ask(ctx context.Context, member uint64, at raftconfig.Address)
 	}
 	answer, err := client.Succession(ctx, &peerpb.SuccessionRequest{Origin: e.Member()})
 	if err != nil {
-		return peerState{} // or its version does not know this request
+		return peerState{}
 	}
 	if answer.GetView() == peerpb.SuccessionResponse_LEADERLESS {
 		// A member that has missed an election would stand in a term in which the others have voted.

@@ -57,12 +57,7 @@ func (f *forwarder) to(ctx context.Context, leader uint64) (*link, error) {
 	}
 	opened := &link{leader: leader, stream: stream, end: end, onCommit: f.onCommit, waiting: map[uint64]chan *peerpb.ProposeResponse{}, ended: make(chan struct{})}
 	f.running.Go(opened.receive)
-	// The leader may never answer a batch, so an empty one asks for its promise first.
-	greeting, err := opened.exchange(&peerpb.ProposeRequest{})
-	if err != nil {
-		return nil, err
-	}
-	opened.keepsTerm, f.current = greeting.GetKeepsTerm(), opened
+	f.current = opened
 	return opened, nil
 }
 
@@ -72,8 +67,6 @@ type link struct {
 	stream   grpc.BidiStreamingClient[peerpb.ProposeRequest, peerpb.ProposeResponse]
 	end      context.CancelFunc
 	onCommit func(commit)
-	// keepsTerm says that the leader appends a batch only in the term that the batch names.
-	keepsTerm bool
 
 	sending sync.Mutex
 	last    uint64 // number of the request sent last
@@ -169,12 +162,12 @@ func (p *proposer) forward(ctx context.Context, leader uint64, batch []proposal)
 	response, err := link.exchange(request)
 	if err != nil {
 		p.metrics.Peers.Failed(leader)
-		settle(own, unknownOutcome{term, link.keepsTerm, err})
+		settle(own, unknownOutcome{term, err})
 		return
 	}
 	rejected, taken := pick(own, response.GetNotAppended())
 	if response.GetLost() {
-		settle(taken, unknownOutcome{term, link.keepsTerm, errForwardLost})
+		settle(taken, unknownOutcome{term, errForwardLost})
 	}
 	if len(rejected) > 0 {
 		p.notAppended(ctx, rejected)

@@ -135,8 +135,11 @@ func TestBatchIsAppendedOnlyInItsTerm(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	link, err := follower.proposer.forwarder.to(ctx, leader.Member())
-	if err != nil || !link.keepsTerm {
-		t.Fatalf("no promise of the leader: %v", err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if answer, err := link.exchange(&peerpb.ProposeRequest{}); !answer.GetKeepsTerm() {
+		t.Errorf("a follower of 0.11.0 gets no promise: %v", err)
 	}
 	answer, err := link.exchange(&peerpb.ProposeRequest{Origin: follower.Member(), Term: earlier + 2, Requests: [][]byte{request}})
 	if len(answer.GetNotAppended()) != 1 {

@@ -38,11 +38,9 @@ var ErrRequestTooLarge = errors.New("the request is too large for the raft log")
 var errNotLeader = errors.New("this member is not the leader")
 
 // unknownOutcome is what became of a request that was sent in term and may or
-// may not be in the log.
+// may not be in the log. It can be in no entry of another term; see termFence.
 type unknownOutcome struct {
 	term uint64
-	// bound says that the request can be in no entry of another term. A leader before 0.6.0 does not promise that.
-	bound bool
 	error
 }
 
@@ -269,7 +267,7 @@ func (p *proposer) append(ctx context.Context, batch []proposal) {
 		p.notAppended(ctx, batch)
 	default:
 		// Lost leadership with the entry in the log: it may yet commit.
-		settle(batch, unknownOutcome{term, true, err})
+		settle(batch, unknownOutcome{term, err})
 	}
 }
 

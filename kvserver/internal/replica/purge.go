@@ -48,7 +48,7 @@ func (u *upkeep) removeHistory(ctx context.Context, disks *space) {
 	}
 }
 
-// completeNumbers has work only in a store that an earlier release has written to.
+// completeNumbers has work only in a store that a release without the records of numbers has written to.
 func (u *upkeep) completeNumbers(ctx context.Context) error {
 	for began, pause := time.Now(), u.config.Load.PartTime(nil); time.Since(began) < numberingTurn && ctx.Err() == nil; pause() {
 		if done, err := u.machine.Space().NumberStep(ctx); done || err != nil {

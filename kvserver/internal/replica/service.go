@@ -86,7 +86,7 @@ func (s *peerService) propose(ctx context.Context, request *peerpb.ProposeReques
 		}
 		items[i] = proposal{abandoned: ctx.Done(), request: encoded, origin: request.GetOrigin(), onlyTerm: request.GetTerm(), settled: settled}
 	}
-	if len(items) == 0 {
+	if len(items) == 0 { // a follower of 0.11.0 begins with this, and repeats no lost request without the answer
 		response.KeepsTerm = true
 		answer(response)
 		return

@@ -82,7 +82,7 @@ type peerSpeed struct {
 	late                 bool // no answer in time, but no refused connection either
 }
 
-// tells is false for a silent member, and for releases before 0.5.0.
+// tells is false for a silent member.
 func (p peerSpeed) tells() bool { return p.GetDelay() > 0 }
 
 // peerSpeeds is one round of the survey.

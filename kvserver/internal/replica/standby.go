@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"errors"
 	"net"
 	"sync"
 	"time"
@@ -50,10 +49,7 @@ func (s standby) offer(ctx context.Context, member uint64) {
 	conn, err := transport.DialInTurn(ctx, at.PeerURLs, func(ctx context.Context, address string) (net.Conn, error) {
 		return s.port.DialStandby(ctx, address, member)
 	})
-	switch {
-	case errors.Is(err, errors.ErrUnsupported):
-		tick(ctx, greetInterval)
-	case err == nil && s.port.ServeStandby(ctx, conn, member) == nil:
+	if err == nil && s.port.ServeStandby(ctx, conn, member) == nil {
 		s.logger.Warn("a member could not connect to the peer port of this leader, and uses a connection that the leader has opened",
 			"member", ID(member), "hint", "check the firewall and the peer URLs of the leader")
 	}

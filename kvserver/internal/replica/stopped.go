@@ -32,7 +32,7 @@ type Extent struct {
 	Index, Term uint64
 	Time        time.Time
 	// Lineage identifies the entries that the member is known to have applied; it is empty for
-	// the data of an earlier release.
+	// a data directory that no release since 0.3.0 has written to.
 	Lineage lineage.Lineage
 	// Voters is the number of voting members, and Votes reports whether this is one.
 	Voters int

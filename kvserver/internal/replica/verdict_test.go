@@ -25,7 +25,7 @@ func TestVerdict(t *testing.T) {
 		"slower, but fast":      {"mmmmmmmm", "ff", false},
 		"all are slow":          {"ssssssss", "mm", false},
 		"needed for the quorum": {"hhhh", "fh", false},
-		"an earlier release":    {"hhhh", "f?", false},
+		"a silent member":       {"hhhh", "f?", false},
 		"two members":           {"hhhh", "f", false},
 		"one good moment":       {"ssssssff", "ff", true},
 		"recovered":             {"ssssssffffff", "ff", false},

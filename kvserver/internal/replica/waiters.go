@@ -93,7 +93,7 @@ func (w *waiters) markUnknown(id uint64, sent unknownOutcome) {
 func (w *waiters) absentBefore(id, term uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if sent := w.unknown[id]; sent.bound && sent.term < term {
+	if sent, isUnknown := w.unknown[id]; isUnknown && sent.term < term {
 		w.deliverLocked(Outcome{ID: id, Err: errLost})
 	}
 }
@@ -122,7 +122,7 @@ func (w *waiters) applied(term uint64) {
 func (w *waiters) resolveLocked(id uint64, sent unknownOutcome) {
 	switch {
 	case sent.term >= w.appliedTerm && !plant.ProposedTwice:
-	case sent.bound && w.waiting[id].snapshots == w.snapshots:
+	case w.waiting[id].snapshots == w.snapshots:
 		w.deliverLocked(Outcome{ID: id, Err: errLost})
 	default:
 		w.deliverLocked(Outcome{ID: id, Err: ErrLeaderLost})

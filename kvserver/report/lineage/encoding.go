@@ -10,7 +10,7 @@ import (
 // The encodings are on disk and on the wire: do not change.
 const (
 	format = 1
-	// markPrefix is no valid protocol buffer, so an earlier release skips the request.
+	// markPrefix is no valid protocol buffer, so no request begins with it. On disk: do not change.
 	markPrefix = "\x00mark"
 	headBytes  = 1 + 8
 	termBytes  = 6*8 + 1

@@ -21,8 +21,8 @@ type Term struct {
 
 // Lineage is the history of a member's data.
 type Lineage struct {
-	// ID is random for each creation and restore of a cluster. It is 0 for a cluster that an
-	// earlier release has created.
+	// ID is random for each creation and restore of a cluster. It is 0 for a cluster that a
+	// release before 0.3.0 has created.
 	ID uint64
 	// Terms are the newest terms, the oldest first.
 	Terms []Term

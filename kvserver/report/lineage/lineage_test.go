@@ -124,9 +124,6 @@ func TestEncoding(t *testing.T) {
 func TestMemberWithAGapTakesNoSecondID(t *testing.T) {
 	young := data{Begin(1, 1, 1)}
 	gap := young.skip(2, 2)
-	if gap.Past.Terms[0].Sum == firstSum {
-		t.Error("commit 7ce39c2 would propose an ID with this data")
-	}
 	for name, c := range map[string]struct {
 		leader data
 		want   uint64

@@ -48,17 +48,12 @@ func (t *Tracker) Apply(index, term uint64, content []byte) {
 	}
 }
 
-// Skip notes that the entries up to an index were applied by a release that keeps no lineage.
+// Skip notes that the entries up to an index were applied without a lineage, as in a store that a release before 0.3.0 has written to.
 func (t *Tracker) Skip(index, term uint64, revision int64) {
 	if term != t.Tip.Number {
 		t.push(Term{Number: term, First: index})
 	}
 	t.Tip.Last, t.Tip.Sum, t.Tip.Revision = index, 0, revision
-	if t.Past.ID == 0 && len(t.Past.Terms) > 0 {
-		// Release 0.3.0 assumes that no mark was skipped if the first term has a sum, so clear it.
-		t.Past.Terms = slices.Clone(t.Past.Terms)
-		t.Past.Terms[0].Sum = 0
-	}
 }
 
 func (t *Tracker) push(next Term) {

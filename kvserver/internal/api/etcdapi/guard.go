@@ -130,7 +130,7 @@ func (a *api) admitMethod(ctx context.Context, method string, request any) error
 	return a.admit(ctx, n)
 }
 
-// askForRoot lets another member check the rights, by a method that is only for root and that all releases serve.
+// askForRoot lets another member check the rights, by a method that is only for root.
 func (a *api) askForRoot(ctx context.Context, route *relay.Route) (answered bool, refusal error) {
 	ctx, cancel := context.WithTimeout(ctx, a.limits.RequestTimeout)
 	defer cancel()

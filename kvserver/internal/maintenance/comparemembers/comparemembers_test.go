@@ -92,11 +92,8 @@ func cluster(t *testing.T, descriptions string) (checkers []*Checker) {
 			continue
 		}
 		server := grpc.NewServer()
-		switch {
-		case own.is("starts"):
-			NewService(server)
-		case !own.is("0.5.0"):
-			NewService(server).Answer(c)
+		if service := NewService(server); !own.is("starts") {
+			service.Answer(c)
 		}
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
@@ -129,7 +126,6 @@ func TestWhoStops(t *testing.T) {
 		{"B, A, A down", false, []string{""}},
 		{"B, A, A learner", false, []string{""}},
 		{"B learner, A", true, nil},
-		{"B, A 0.5.0, A 0.5.0", false, nil},
 		{"B, A starts, A starts", false, nil},
 		{"B, A lags, A lags", false, nil},
 		{"B lags, A, A", false, nil},

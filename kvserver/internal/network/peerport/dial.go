@@ -25,17 +25,16 @@ func (p *Port) Dial(ctx context.Context, protocol Protocol, address string, memb
 }
 
 // OfferCompressed is Dial for raft. It also reports whether the member accepts compressed entries on
-// this connection. Earlier releases do not.
+// this connection.
 func (p *Port) OfferCompressed(ctx context.Context, address string, member uint64) (net.Conn, bool, error) {
 	conn, err := p.open(ctx, address, opening{protocol: Raft, to: member, compressed: true})
 	if err != nil {
 		return nil, false, err
 	}
-	framed, ok := conn.(*framedConn)
-	return p.counted(conn, member), ok && framed.compressed, nil
+	return p.counted(conn, member), conn.compressed, nil
 }
 
-func (p *Port) open(ctx context.Context, address string, line opening) (net.Conn, error) {
+func (p *Port) open(ctx context.Context, address string, line opening) (*framedConn, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.config.OpenTimeout)
 	defer cancel()
 	conn, err := dial(ctx, p.config, address, line)
@@ -45,7 +44,8 @@ func (p *Port) open(ctx context.Context, address string, line opening) (net.Conn
 	if errors.Is(err, ErrRemoved) && p.config.OnRemoved != nil {
 		p.config.OnRemoved()
 	}
-	return conn, err
+	framed, _ := conn.(*framedConn) // nil after an error
+	return framed, err
 }
 
 // Knock connects to the member that listens at address, whichever it is, with the protocol Join.
@@ -89,7 +89,7 @@ func dial(ctx context.Context, own Config, address string, line opening) (_ net.
 		if secured, ok := conn.(*tls.Conn); ok && own.Secured != nil {
 			own.Secured(secured)
 		}
-		if !agreed.framed {
+		if !line.framed { // Knock
 			return conn, nil
 		}
 		framed := newFramedConn(conn, own.Silence, own.Platform.Interval(pingInterval))
@@ -143,6 +143,9 @@ func sendOpening(ctx context.Context, conn net.Conn, line opening, self Acquaint
 		}
 	case answer != accepted:
 		return agreed, fmt.Errorf("%w: %s", ErrRefused, strings.TrimPrefix(answer, refusedPrefix))
+	}
+	if agreed.framed != line.framed {
+		return agreed, fmt.Errorf("%w: it does not support frames", ErrRefused)
 	}
 	return agreed, conn.SetDeadline(time.Time{})
 }

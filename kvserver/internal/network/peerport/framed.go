@@ -18,8 +18,8 @@ import (
 )
 
 // A frame is the length of its data, the CRC-32 of all data of its direction so far, and the
-// data. The dialing member offers frames with framedWord in its opening line, which earlier
-// releases ignore. The listening member agrees by beginning its answer with that word.
+// data. The dialing member announces frames with framedWord in its opening line, and
+// the listening member begins its answer with that word. Only Knock does without them.
 const (
 	framedWord  = "framed"
 	frameHeader = 8

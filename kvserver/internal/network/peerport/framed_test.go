@@ -83,19 +83,10 @@ func TestBusyMemberIsNotSilent(t *testing.T) {
 	}
 }
 
-func TestFramesNeedBothMembers(t *testing.T) {
-	for _, silence := range [][2]time.Duration{{0, time.Hour}, {time.Hour, 0}, {time.Hour, time.Hour}} {
-		server, _ := open(t, Config{Cluster: 7, Member: 1, Silence: silence[0]})
-		client, _ := open(t, Config{Cluster: 7, Member: 2, Silence: silence[1]})
-		echo(t, server, Raft)
-		conn, err := client.Dial(t.Context(), Raft, server.Addr().String(), 1)
-		if err != nil {
-			t.Fatal(err)
-		}
-		checkEcho(t, conn)
-		if _, got := conn.(*framedConn); got != (silence[0] == silence[1]) {
-			t.Errorf("%v: framed is %v", silence, got)
-		}
-		_ = conn.Close()
+func TestConnectionWithoutFramesIsRefused(t *testing.T) {
+	server, _ := open(t, Config{Cluster: 7, Member: 1})
+	_, err := dial(t.Context(), Config{Cluster: 7, Member: 2}, server.Addr().String(), opening{protocol: Raft, to: 1})
+	if !errors.Is(err, ErrRefused) {
+		t.Errorf("raft without frames: %v", err)
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"strconv"
 )
 
-// After the opening line both members introduce their data, if both know how. The dialing
-// member offers it with a word at the end of its line, which earlier releases ignore. The
+// After the opening line both members introduce their data, unless one is still joining and has none.
+// The dialing member offers it with a word at the end of its line. The
 // listening member then answers "ok LENGTH" and its introduction instead of "ok", and the
 // dialing member sends "LENGTH" and its own.
 const (

@@ -59,6 +59,7 @@ func Protocols() []string {
 
 const (
 	handshakeTimeout = sockets.OpenTimeout
+	defaultSilence   = 3 * time.Second
 	// maxHandshakes bounds the connections that have not been admitted yet.
 	maxHandshakes = 256
 	maxLine       = 512
@@ -117,8 +118,7 @@ type Config struct {
 	// client that stalls occupies a slot only for a limited time; 0 is 10 s.
 	OpenTimeout time.Duration
 	// Silence is how long the other member may send nothing before its connection is
-	// closed; at least a second. With 0, or with a member of an earlier release, a
-	// connection is checked neither for silence nor for lost data.
+	// closed; at least a second. 0 is 3 s.
 	Silence time.Duration
 	// Compressed accepts the offer of Port.OfferCompressed.
 	Compressed bool
@@ -148,6 +148,9 @@ type Port struct {
 func Listen(addresses []string, config Config) (*Port, error) {
 	if config.OpenTimeout == 0 {
 		config.OpenTimeout = handshakeTimeout
+	}
+	if config.Silence == 0 {
+		config.Silence = defaultSilence
 	}
 	if config.Sockets == nil {
 		config.Sockets = net.Listen
@@ -375,8 +378,7 @@ func (p *Port) handshake(raw net.Conn) (net.Conn, opening, error) {
 		_, _ = conn.Write([]byte(refusedPrefix + hint.Line(err) + "\n"))
 		return nil, line, err
 	}
-	line.framed = line.framed && p.config.Silence > 0
-	line.compressed = line.compressed && line.framed && p.config.Compressed
+	line.compressed = line.compressed && p.config.Compressed
 	if err := accept(conn, line, p.config.Acquaintance); err != nil {
 		return nil, line, err
 	}
@@ -399,6 +401,8 @@ func (p *Port) judge(line opening, negotiated string) error {
 		return hint.Add(fmt.Errorf("cluster ID mismatch: the connecting member has %x, this member has %x", line.cluster, p.config.Cluster), "check --initial-cluster, --initial-cluster-token and --restore-snapshot")
 	case line.to != p.config.Member:
 		return hint.Add(fmt.Errorf("member ID mismatch: the connection is for member %x, this is member %x", line.to, p.config.Member), "check the peer URLs")
+	case !line.framed:
+		return hint.Add(errors.New("the connecting member does not support frames"), "upgrade one release at a time")
 	}
 	return nil
 }

@@ -424,7 +424,7 @@ func TestCertificatesAreJudged(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		if _, err := conn.Write([]byte(opening{protocol: Raft, cluster: 7, from: 2, to: 1}.String())); err != nil {
+		if _, err := conn.Write([]byte(opening{protocol: Raft, cluster: 7, from: 2, to: 1, framed: true}.String())); err != nil {
 			t.Fatal(err)
 		}
 		if answer, _ := readLine(conn); !strings.Contains(answer, "does not match the negotiated") {

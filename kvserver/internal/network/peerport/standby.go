@@ -12,23 +12,19 @@ import (
 )
 
 // A standby connection has the protocol RPC with the roles exchanged: the dialing member is the
-// server. The listening member keeps it for the case that it cannot connect itself. Every release
-// that agrees to frames knows standbyWord in the opening line.
+// server. The listening member keeps it for the case that it cannot connect itself.
 const standbyWord = "standby"
 
 // standbyAfter is how long a member that has a standby connection tries to connect itself.
 const standbyAfter = time.Second
 
-// DialStandby opens a standby connection for ServeStandby. The error is errors.ErrUnsupported if
-// the other member is of an earlier release, or one of Dial.
+// DialStandby opens a standby connection for ServeStandby. The errors are those of Dial.
 func (p *Port) DialStandby(ctx context.Context, address string, member uint64) (net.Conn, error) {
 	conn, err := p.open(ctx, address, opening{protocol: RPC, to: member, standby: true})
 	if err != nil {
 		return nil, err
 	}
-	if framed, ok := conn.(*framedConn); !ok {
-		err = errors.ErrUnsupported
-	} else if secured, ok := framed.Conn.(*tls.Conn); ok && p.config.Authorize != nil {
+	if secured, ok := conn.Conn.(*tls.Conn); ok && p.config.Authorize != nil {
 		// The other side becomes a client, so a certificate for its address is not enough.
 		err = p.config.Authorize(secured.ConnectionState().PeerCertificates[0])
 	}

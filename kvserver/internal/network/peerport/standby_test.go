@@ -7,7 +7,6 @@ import (
 	"net"
 	"syscall"
 	"testing"
-	"time"
 
 	"muster/kvserver/test/support/wait"
 )
@@ -16,10 +15,10 @@ func TestStandbyReplacesOnlyAnUnansweredDial(t *testing.T) {
 	t.Parallel()
 	certs := makeCertificates(t)
 	errStranger := errors.New("no member")
-	member := func(name string, id uint64, silence time.Duration) *Port {
+	member := func(name string, id uint64) *Port {
 		pair := certs.own.Hosts[name].Peer
 		serverTLS, clientTLS := configs(t, certs.own.CA, &pair)
-		port, _ := open(t, Config{Cluster: 7, Member: id, ServerTLS: serverTLS, ClientTLS: clientTLS, Silence: silence, Authorize: func(c *x509.Certificate) error {
+		port, _ := open(t, Config{Cluster: 7, Member: id, ServerTLS: serverTLS, ClientTLS: clientTLS, Authorize: func(c *x509.Certificate) error {
 			if c.Subject.CommonName == "stranger" {
 				return errStranger
 			}
@@ -27,11 +26,9 @@ func TestStandbyReplacesOnlyAnUnansweredDial(t *testing.T) {
 		}})
 		return port
 	}
-	leader, follower := member("m2", 2, time.Hour), member("m1", 1, time.Hour)
-	for want, other := range map[error]*Port{errors.ErrUnsupported: member("m1", 1, 0), errStranger: member("stranger", 1, time.Hour)} {
-		if _, err := leader.DialStandby(t.Context(), other.Addr().String(), 1); !errors.Is(err, want) {
-			t.Errorf("%v, want %v", err, want)
-		}
+	leader, follower := member("m2", 2), member("m1", 1)
+	if _, err := leader.DialStandby(t.Context(), member("stranger", 1).Addr().String(), 1); !errors.Is(err, errStranger) {
+		t.Errorf("to a stranger: %v", err)
 	}
 	for name, dial := range map[string]func(context.Context) (net.Conn, error){
 		"rejected": func(context.Context) (net.Conn, error) {

@@ -214,7 +214,7 @@ type ProposeRequest struct {
 	Origin uint64 `protobuf:"varint,2,opt,name=origin,proto3" json:"origin,omitempty"`
 	// The answer has the same number; each is used once in a stream.
 	Number uint64 `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`
-	// Unless 0, the only term in which the requests may be appended; see keeps_term.
+	// Unless 0, the only term in which the requests may be appended.
 	Term          uint64 `protobuf:"varint,4,opt,name=term,proto3" json:"term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -292,8 +292,8 @@ type ProposeResponse struct {
 	// True when the leader lost its place, and with it sight of some of the
 	// requests: they may commit or not.
 	Lost bool `protobuf:"varint,5,opt,name=lost,proto3" json:"lost,omitempty"`
-	// True in the answer to an empty batch if this member obeys the term of a
-	// batch. Members before 0.6.0 ignore it.
+	// True in the answer to an empty batch, with which a follower of 0.11.0 asks
+	// whether this member obeys the term of a batch.
 	KeepsTerm     bool `protobuf:"varint,6,opt,name=keeps_term,json=keepsTerm,proto3" json:"keeps_term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -48,7 +48,7 @@ type PeerClient interface {
 	// leaves the outcome unknown.
 	Reconfigure(ctx context.Context, in *ReconfigureRequest, opts ...grpc.CallOption) (*ReconfigureResponse, error)
 	// Succession asks whether the member has lost its leader, and how good a
-	// leader it would be itself. Older members do not implement it.
+	// leader it would be itself.
 	Succession(ctx context.Context, in *SuccessionRequest, opts ...grpc.CallOption) (*SuccessionResponse, error)
 }
 
@@ -131,7 +131,7 @@ type PeerServer interface {
 	// leaves the outcome unknown.
 	Reconfigure(context.Context, *ReconfigureRequest) (*ReconfigureResponse, error)
 	// Succession asks whether the member has lost its leader, and how good a
-	// leader it would be itself. Older members do not implement it.
+	// leader it would be itself.
 	Succession(context.Context, *SuccessionRequest) (*SuccessionResponse, error)
 	mustEmbedUnimplementedPeerServer()
 }

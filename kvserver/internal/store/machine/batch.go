@@ -16,7 +16,7 @@ const batchHeaderLen = 1 + 8
 
 // EncodeBatch returns the payload of one raft entry. proposer is the leader that created
 // it. Each request is an encoded etcdserverpb.InternalRaftRequest. A new leader proposes
-// a batch with its lineage.Mark, or in an earlier release one without requests.
+// a batch with its lineage.Mark, or in a log from before 0.3.0 one without requests.
 func EncodeBatch(proposer uint64, requests [][]byte) []byte {
 	size := batchHeaderLen
 	for _, r := range requests {

@@ -10,7 +10,7 @@ import (
 	"muster/kvserver/report/lineage"
 )
 
-// Earlier releases ignore these keys, and apply entries without updating them. On disk: do not
+// A store that a release before 0.3.0 has written to lacks these keys, or has outdated ones. On disk: do not
 // change.
 const (
 	pastKey     = "s/lineage/past" // lineage.Lineage without the newest term

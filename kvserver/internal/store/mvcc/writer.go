@@ -42,7 +42,7 @@ type Writer struct {
 	grown   []growth     // keys that came and went
 	sums    []versionSum // of the puts
 	ahead   ahead
-	// The numbers do not count for the largest step, because members of earlier releases must refuse the same.
+	// The numbers do not count for the largest step, because a stored log or backup must be applied as it was before they existed.
 	numberBytes, numberRecords int
 
 	record    *recorder   // nil unless Record was called

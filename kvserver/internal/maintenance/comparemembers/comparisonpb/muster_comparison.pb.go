@@ -71,7 +71,7 @@ type HashResponse struct {
 	Hashed          bool   `protobuf:"varint,1,opt,name=hashed,proto3" json:"hashed,omitempty"`
 	Hash            uint32 `protobuf:"varint,2,opt,name=hash,proto3" json:"hash,omitempty"`
 	CompactRevision int64  `protobuf:"varint,3,opt,name=compact_revision,json=compactRevision,proto3" json:"compact_revision,omitempty"`
-	// An unconfirmed copy sets this instead of hashed, so that release 0.6.0 does not take it for a witness.
+	// An unconfirmed copy sets this instead of hashed, because it is no witness.
 	HashedCopy    bool `protobuf:"varint,4,opt,name=hashed_copy,json=hashedCopy,proto3" json:"hashed_copy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -27,7 +27,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Releases before 0.6.0 lack this service. They would read all values for a hash.
+// Comparison lets a member compare its keys with those of the others.
 type ComparisonClient interface {
 	// Hash hashes the keys at a revision. A member that knows of damage in its data refuses.
 	Hash(ctx context.Context, in *HashRequest, opts ...grpc.CallOption) (*HashResponse, error)
@@ -67,7 +67,7 @@ func (c *comparisonClient) Stops(ctx context.Context, in *StopsRequest, opts ...
 // All implementations must embed UnimplementedComparisonServer
 // for forward compatibility.
 //
-// Releases before 0.6.0 lack this service. They would read all values for a hash.
+// Comparison lets a member compare its keys with those of the others.
 type ComparisonServer interface {
 	// Hash hashes the keys at a revision. A member that knows of damage in its data refuses.
 	Hash(context.Context, *HashRequest) (*HashResponse, error)

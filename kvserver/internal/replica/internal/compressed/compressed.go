@@ -57,7 +57,7 @@ func PlainSize(entry *raft.Log) int {
 	return int(binary.BigEndian.Uint32(entry.Data[1:]))
 }
 
-// Plain returns the data of any entry in the form that every release reads.
+// Plain returns the data of any entry without compression.
 func Plain(entry *raft.Log) ([]byte, error) {
 	if !isCompressed(entry) {
 		return entry.Data, nil

@@ -100,7 +100,7 @@ func (t *Transport) trackSnapshots(rpc raft.RPC, term uint64) raft.RPC {
 // superviseArrival interrupts a transfer that holds raft up, and reports raft's answer.
 func (t *Transport) superviseArrival(a *arrival, request *raft.InstallSnapshotRequest, answers <-chan raft.RPCResponse, sender chan<- raft.RPCResponse) {
 	defer a.left.Store(0)
-	member, _ := raftconfig.MemberID(raft.ServerID(request.ID)) // every release sends it
+	member, _ := raftconfig.MemberID(raft.ServerID(request.ID)) // raft always sends it
 	from := metrics.ID(member)
 	log := t.Events.With("from", from, "index", request.LastLogIndex, "bytes", request.Size)
 	log.Info("receiving a snapshot")

@@ -284,7 +284,7 @@ func (t *Transport) appendOnce(id raft.ServerID, target raft.ServerAddress, args
 	}
 	t.extend(args, maxAppendBytes)
 	bound(args, maxAppendBytes)
-	// raft chooses the connection later, and the member may run another release by then.
+	// raft chooses the connection later, and the member may have restarted without compression by then.
 	if err := compressed.Expand(args.Entries); err != nil {
 		return err
 	}
