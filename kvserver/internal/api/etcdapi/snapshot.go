@@ -1,7 +1,6 @@
 package etcdapi
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"errors"
 	"hash"
@@ -63,7 +62,8 @@ func (w *snapshotWriter) Write(p []byte) (int, error) {
 func (w *snapshotWriter) send(p []byte) error {
 	w.left -= int64(len(p))
 	w.sum.Write(p)
-	// gRPC may look at a message after Send has returned.
-	response := &pb.SnapshotResponse{RemainingBytes: uint64(max(w.left, 0)), Blob: bytes.Clone(p), Version: w.version}
+	// Send has encoded the message when it returns, and nothing in this server keeps it. A copy would make the
+	// garbage collector run several times during a snapshot, on the processor that is left for requests.
+	response := &pb.SnapshotResponse{RemainingBytes: uint64(max(w.left, 0)), Blob: p, Version: w.version}
 	return w.stream.Send(response)
 }

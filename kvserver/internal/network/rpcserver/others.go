@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"golang.org/x/net/http2"
@@ -132,17 +133,27 @@ func (w *responseWriter) Write(p []byte) (int, error) {
 	c := s.conn
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for len(s.data) >= unsentBody && !s.ended {
+	for s.unsent(unsentBody) == unsentBody && !s.ended {
 		c.resume(s)
 		c.flush()
-		if len(s.data) >= unsentBody && !s.ended {
+		if s.unsent(unsentBody) == unsentBody && !s.ended {
 			s.written.Wait()
 		}
 	}
 	if s.ended {
 		return 0, errEnded
 	}
-	s.data = append(s.data, p...)
+	switch {
+	case len(p) >= partSize: // in reused parts, or a snapshot would leave its whole size as garbage
+		parted := &Encoded{}
+		parted.addPart()
+		parted.write(p)
+		s.sendParts(parted.rest[0], parted.rest[1:])
+	case s.part == nil && len(s.rest) == 0:
+		s.data = append(s.data, p...)
+	case len(p) > 0:
+		s.rest = append(s.rest, slices.Clone(p))
+	}
 	return len(p), nil
 }
 

@@ -25,7 +25,7 @@ type part struct {
 type readAhead struct {
 	view                  *PinnedView
 	free, unread, ordered chan *part
-	reading               sync.RWMutex // shared by the readers; deliver takes it to pause them
+	turn                  sync.Mutex // see takeTurn
 }
 
 func newReadAhead(v *PinnedView, readers int) *readAhead {
@@ -41,6 +41,8 @@ func newReadAhead(v *PinnedView, readers int) *readAhead {
 func (r *readAhead) list(ctx context.Context) error {
 	defer close(r.ordered)
 	defer close(r.unread)
+	endTurn := r.takeTurn()
+	defer func() { endTurn() }()
 	sorted := r.view.newSorter(ctx)
 	defer sorted.close()
 	sorted.step()
@@ -54,6 +56,8 @@ func (r *readAhead) list(ctx context.Context) error {
 		}
 		r.pass(p)
 		sorted.step()
+		endTurn()
+		defer func() { endTurn = r.takeTurn() }()
 		select {
 		case p = <-r.free:
 			*p = part{changes: p.changes[:0], records: p.records[:0], buffer: p.buffer[:0], read: p.read}
@@ -96,8 +100,7 @@ func (r *readAhead) read(ctx context.Context) {
 }
 
 func (r *readAhead) fill(p *part, versions *versionReader) error {
-	r.reading.RLock()
-	defer r.reading.RUnlock()
+	defer r.takeTurn()()
 	var scratch [hashedRevisionLen]byte
 	for i, c := range p.changes {
 		if sorted := p.records[i]; sorted != nil && c.summed && sumOf(&scratch, c.rev, sorted) == c.sum {
@@ -115,13 +118,19 @@ func (r *readAhead) fill(p *part, versions *versionReader) error {
 	return nil
 }
 
-// deliver calls fn with the changes of a part. With two processors, a reader and fn would leave none
-// for requests, so they take turns once a client has written.
-func (r *readAhead) deliver(p *part, fn func(Change) error) error {
-	if runtime.GOMAXPROCS(0) <= 2 && r.view.store.Head().Current != r.view.head.Current {
-		r.reading.Lock()
-		defer r.reading.Unlock()
+// takeTurn lets only one of the listing, the reading and the delivery run, if there are two processors and a client has written.
+// Go notices a request only on an idle processor, or after 10 ms, and a request has several such steps.
+func (r *readAhead) takeTurn() (end func()) {
+	if runtime.GOMAXPROCS(0) > 2 || r.view.store.Head().Current == r.view.head.Current {
+		return func() {}
 	}
+	r.turn.Lock()
+	return r.turn.Unlock
+}
+
+// deliver calls fn with the changes of a part.
+func (r *readAhead) deliver(p *part, fn func(Change) error) error {
+	defer r.takeTurn()()
 	for i, c := range p.changes {
 		if err := fn(c.with(p.records[i])); err != nil {
 			return err

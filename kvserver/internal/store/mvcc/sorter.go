@@ -35,7 +35,14 @@ type sorter struct {
 
 	loadedTo Revision
 	loaded   []byte
-	records  map[Revision][]byte // in loaded
+	index    []sortedRecord // of loaded, by revision
+	next     int            // in index
+}
+
+// sortedRecord has no pointers, so the garbage collector does not scan an index.
+type sortedRecord struct {
+	rev        Revision
+	begin, end uint32
 }
 
 // bucket has the records after the bucket before, and up to a revision.
@@ -64,7 +71,7 @@ func (v *PinnedView) newSorter(ctx context.Context) *sorter {
 	if err != nil {
 		return nil
 	}
-	s := &sorter{file: file, buckets: buckets, records: map[Revision][]byte{}}
+	s := &sorter{file: file, buckets: buckets}
 	all := &pebble.IterOptions{LowerBound: []byte{versionPrefix}, UpperBound: []byte{versionPrefix + 1}}
 	if s.versions, err = v.reader.NewIterWithContext(ctx, all); err != nil {
 		s.close()
@@ -160,15 +167,27 @@ func (s *sorter) record(rev Revision) []byte {
 			s.close()
 		}
 	}
-	return s.records[rev]
+	for ; s.next < len(s.index); s.next++ {
+		switch r := s.index[s.next]; compareRevisions(r.rev, rev) {
+		case 0:
+			return s.loaded[r.begin:r.end]
+		case 1:
+			return nil
+		}
+	}
+	return nil
 }
 
 func (s *sorter) load(b bucket) error {
-	clear(s.records)
-	s.loadedTo, s.loaded = b.last, append(s.loaded[:0], b.pending...)
+	s.index, s.next = s.index[:0], 0
+	size := len(b.pending)
+	for _, e := range b.extents {
+		size += e.length
+	}
+	s.loadedTo, s.loaded = b.last, append(slices.Grow(s.loaded[:0], size), b.pending...)
 	for _, e := range b.extents {
 		at := len(s.loaded)
-		s.loaded = slices.Grow(s.loaded, e.length)[:at+e.length]
+		s.loaded = s.loaded[:at+e.length]
 		if _, err := s.file.ReadAt(s.loaded[at:], e.offset); err != nil {
 			return err
 		}
@@ -179,8 +198,10 @@ func (s *sorter) load(b bucket) error {
 		if end > len(rest) {
 			return errors.New("the file of sorted records is damaged")
 		}
-		s.records[rev], rest = rest[sortedHeader:end], rest[end:]
+		at := len(s.loaded) - len(rest)
+		s.index, rest = append(s.index, sortedRecord{rev, uint32(at + sortedHeader), uint32(at + end)}), rest[end:]
 	}
+	slices.SortFunc(s.index, func(a, b sortedRecord) int { return compareRevisions(a.rev, b.rev) })
 	return nil
 }
 

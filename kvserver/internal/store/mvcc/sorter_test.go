@@ -3,6 +3,7 @@ package mvcc
 import (
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -91,5 +92,30 @@ func TestChangesReadSmallRecordsOnce(t *testing.T) {
 		}
 		must(t, view.Close())
 		closeStore(t, s)
+	}
+}
+
+func TestChangesLeaveOneOfTwoProcessorsToRequests(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
+	s := openStore(t, vfs.NewMem())
+	defer func() { closeStore(t, s) }()
+	putScattered(t, s, 20*partChanges, 100)
+	view := s.Pin()
+	defer func() { must(t, view.Close()) }()
+	change(t, s, "put by client")
+	var busy, listed, overlaps atomic.Int64
+	work := func() {
+		if busy.Add(1) > 1 {
+			overlaps.Add(1)
+		}
+		for range 10 {
+			runtime.Gosched()
+		}
+		busy.Add(-1)
+	}
+	listing := WithPauses(t.Context(), func() { listed.Add(1); work() })
+	must(t, view.Changes(listing, func(Change) error { work(); return nil }))
+	if overlaps.Load() > 0 || listed.Load() == 0 {
+		t.Errorf("the listing has run beside the delivery %d times in %d steps", overlaps.Load(), listed.Load())
 	}
 }
