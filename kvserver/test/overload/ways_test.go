@@ -80,7 +80,8 @@ func asWatch(m proto.Message) (string, []byte) {
 	if !ok {
 		return "", nil
 	}
-	_, text := asJSON(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: put.GetValue()}}})
+	create := &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: put.GetValue()}}
+	_, text := asJSON(&pb.WatchRequest{RequestUnion: create})
 	return "/v3/watch", text
 }
 

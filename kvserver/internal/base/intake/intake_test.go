@@ -163,7 +163,7 @@ func TestParts(t *testing.T) {
 		data, _ := proto.Marshal(message)
 		text, _ := protojson.Marshal(message)
 		// JSON also counts the object of the message itself.
-		if got, ofJSON := partsOfMessage(data, message.ProtoReflect().Descriptor(), 0), partsOfJSON(text); got != want || ofJSON != want+1 {
+		if got, ofJSON := shapeOf(message).parts(data, 0), partsOfJSON(text); got != want || ofJSON != want+1 {
 			t.Errorf("%s has %d parts, and %d as JSON, want %d", text, got, ofJSON, want)
 		}
 	}
@@ -181,7 +181,8 @@ func TestManyPartsMakeASmallRequestLarge(t *testing.T) {
 
 func TestBodyOfUnknownLength(t *testing.T) {
 	a := newAccount()
-	r := httptest.NewRequestWithContext(a.Connect(t.Context()), http.MethodPost, "/", io.MultiReader(strings.NewReader(strings.Repeat("x", 4*mib))))
+	chunked := io.MultiReader(strings.NewReader(strings.Repeat("x", 4*mib)))
+	r := httptest.NewRequestWithContext(a.Connect(t.Context()), http.MethodPost, "/", chunked)
 	body := NewBody(httptest.NewRecorder(), r, mib)
 	for _, step := range []struct {
 		do   func()
