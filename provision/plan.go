@@ -242,8 +242,8 @@ func refuseCertified(s *converge.State, seen *collector.Result) error {
 		return nil
 	}
 	cause := fmt.Errorf("%w: no host has data, but %s has the certificates of %s", ErrExisted, s.Cluster.PKI.Dir, strings.Join(members, ", "))
-	return engine.Local(hint.Add(cause, "if the cluster runs on other hosts, run muster apply once with the inventory of those, and commit the "+
-		"certificate directory; if it is lost, run muster restore; muster apply --new-cluster starts without the data"))
+	return engine.Local(hint.Add(cause, "if the cluster runs on other hosts, run muster apply once with the inventory of those, "+
+		"and commit the certificate directory; if it is lost, run muster restore; muster apply --new-cluster starts without the data"))
 }
 
 // warnOfReset names the way back to the data that a reset has deleted, if the backup location shows such data.

@@ -126,9 +126,9 @@ func TestFailedUploadsBackOff(t *testing.T) {
 		t.Fatalf("a failure before the upload: %+v", sent)
 	}
 	s.store.fault.Store(refusesSnapshot)
-	for _, seconds := range []time.Duration{30, 60, 120, 240, 480, 960, 1920, 3600, 3600} {
+	for _, seconds := range []int{30, 60, 120, 240, 480, 960, 1920, 3600, 3600} {
 		sent := s.send(0, at)
-		if failed := sent.RetryAt.Add(-seconds * time.Second); failed.Before(sent.At) || failed.After(time.Now()) {
+		if failed := sent.RetryAt.Add(-time.Duration(seconds) * time.Second); failed.Before(sent.At) || failed.After(time.Now()) {
 			t.Fatalf("the back-off is not %d s: %+v", seconds, sent)
 		}
 	}

@@ -46,15 +46,7 @@ func TestOldVersionsDoNotFillTheQuota(t *testing.T) {
 			ctx := t.Context()
 			cluster := processes.StartCluster(t, processes.Musterd(t), 3, fmt.Sprint("--quota-backend-bytes=", quota),
 				"--limit-growth", "--compact-near-quota")
-			var clients []*clientv3.Client
-			for _, m := range cluster.Members {
-				client, err := clientv3.New(clientv3.Config{Endpoints: []string{m.ClientURL}, Logger: zap.NewNop()})
-				if err != nil {
-					t.Fatal(err)
-				}
-				defer client.Close()
-				clients = append(clients, client)
-			}
+			clients := clientOfEach(t, cluster)
 			if c.first != nil {
 				if err := c.first(clients[0]); err != nil {
 					t.Fatal(err)
@@ -75,4 +67,17 @@ func TestOldVersionsDoNotFillTheQuota(t *testing.T) {
 			}
 		})
 	}
+}
+
+func clientOfEach(t *testing.T, cluster *processes.Cluster) (clients []*clientv3.Client) {
+	t.Helper()
+	for _, m := range cluster.Members {
+		client, err := clientv3.New(clientv3.Config{Endpoints: []string{m.ClientURL}, Logger: zap.NewNop()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = client.Close() })
+		clients = append(clients, client)
+	}
+	return clients
 }

@@ -46,13 +46,14 @@ type ExposedKeys struct {
 
 // Finding returns false if nobody knows a key that is in use. A CA rotation does not end it.
 func (e ExposedKeys) Finding() (Finding, bool) {
+	people := strings.Join(e.People, ", ")
 	keys := "keys of Kubernetes that are still in use: " + strings.Join(e.Keys, ", ")
 	if e.Error != "" {
 		keys = "keys of Kubernetes, which may still be in use: " + e.Error
 	}
 	return Finding{
 		Where: Cluster, Code: AccessRemains, Warning: true, Needs: Inspection, Next: apply,
-		What:   strings.Join(e.People, ", ") + " was removed from pki.recipients, but earlier copies of the certificate directory contain " + keys,
+		What:   people + " was removed from pki.recipients, but earlier copies of the certificate directory contain " + keys,
 		Remedy: "rotate these keys as the Kubernetes documentation describes, and " + apply.run() + " after each step",
 	}, len(e.People) > 0
 }

@@ -26,7 +26,8 @@ func TestOnlyNewFilesChangeTheirOwner(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, want := range map[string]uint32{"pki/new.key": person, "backups": person, "backups/ledger.json": person, "pki/ca.key": 0, "outside": 0} {
+	owners := map[string]uint32{"pki/new.key": person, "backups": person, "backups/ledger.json": person, "pki/ca.key": 0, "outside": 0}
+	for name, want := range owners {
 		if info, err := os.Stat(in(name)); err != nil || stat(info).Uid != want {
 			t.Errorf("%s does not belong to user %d: %v", name, want, err)
 		}

@@ -48,7 +48,7 @@ func begin(conn context.Context) *sent {
 	return r
 }
 
-func ask(t *testing.T, conn context.Context, size int) *sent {
+func ask(conn context.Context, t *testing.T, size int) *sent {
 	t.Helper()
 	r := begin(conn)
 	var err error
@@ -88,7 +88,7 @@ func TestOneConnectionLeavesRoomForOthers(t *testing.T) {
 func TestOnlyStalledSendersLoseTheirAdmission(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newAccount()
-		from := func() *sent { return ask(t, a.Connect(t.Context()), 2*mib) }
+		from := func() *sent { return ask(a.Connect(t.Context()), t, 2*mib) }
 		slow, arrived, stalled := from(), from(), []*sent{from(), from()}
 		arrived.Arrived()
 		if <-time.After(time.Minute); stalled[0].aborted.Load() {

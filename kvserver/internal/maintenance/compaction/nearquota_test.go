@@ -100,7 +100,7 @@ func TestNearQuotaAfterAStart(t *testing.T) {
 	for name, c := range map[string]struct {
 		store   sizedStore
 		old     int // versions of 1,000 bytes
-		minutes time.Duration
+		minutes int
 		use     int64
 	}{
 		"the leader halves":                  {sizedStore{live: 600_000}, 200, 1, 700_000},
@@ -114,7 +114,7 @@ func TestNearQuotaAfterAStart(t *testing.T) {
 		s := &c.store
 		s.versions, s.clock = slices.Repeat([]int64{1000}, c.old), clockwork.NewFakeClock()
 		n := s.start(0)
-		for range c.minutes * time.Minute / LookInterval {
+		for range c.minutes * int(time.Minute/LookInterval) {
 			n.Look(t.Context())
 			s.clock.Advance(LookInterval)
 		}

@@ -22,7 +22,9 @@ func (s *State) Remember(ctx context.Context, r *collector.Result) {
 	}
 	best := -1
 	for i, h := range r.Hosts {
-		if m := h.Member; m.Serves && m.ClusterID != "" && m.ClusterID == h.ClusterID && m.Revision > 0 && (best < 0 || diagnosis.ByEvidence(m, r.Hosts[best].Member) > 0) {
+		m := h.Member
+		servesOwnCluster := m.Serves && m.ClusterID != "" && m.ClusterID == h.ClusterID && m.Revision > 0
+		if servesOwnCluster && (best < 0 || diagnosis.ByEvidence(m, r.Hosts[best].Member) > 0) {
 			best = i
 		}
 	}

@@ -71,7 +71,8 @@ func (s *State) Share(ctx context.Context) error {
 func (s *State) encryptKubernetesKeys(ctx context.Context) {
 	switch changed, err := s.PKI.EncryptKubernetesKeys(ctx); {
 	case err != nil:
-		s.Report(engine.Warning, "certificates", "", fmt.Sprintf("the saved keys of Kubernetes are still not encrypted: %v; %s", err, hint.Of(err)))
+		text := fmt.Sprintf("the saved keys of Kubernetes are still not encrypted: %v; %s", err, hint.Of(err))
+		s.Report(engine.Warning, "certificates", "", text)
 	case changed:
 		s.Changed("certificates", "encrypted the saved keys of Kubernetes like the CA key; replace your copies of "+s.Cluster.PKI.Dir)
 	}

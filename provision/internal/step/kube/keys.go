@@ -88,7 +88,8 @@ func (p Plane) SaveKeys(ctx context.Context, changes []plan.Change) error {
 	}
 	// A missing passphrase must not keep a cluster from being repaired either. status reports the keys until they are saved.
 	if err := p.Owner.PKI.UnlockKubernetesKeys(c.Name); err != nil {
-		p.Run.Report(engine.Warning, KeysStep, "", withHint("the keys of Kubernetes were not saved, because they are encrypted like the CA key", err))
+		const unsaved = "the keys of Kubernetes were not saved, because they are encrypted like the CA key"
+		p.Run.Report(engine.Warning, KeysStep, "", withHint(unsaved, err))
 		return ctx.Err()
 	}
 	saved, _, missing := p.unsavedKeys(ctx, KeysStep, kubekeys.Load)

@@ -192,7 +192,8 @@ func TestMergeOfCheckouts(t *testing.T) {
 
 func TestUnreadableVersions(t *testing.T) {
 	for content, want := range map[string]string{
-		`{"format": 3}`: "has format 3", `{"format": 1, "files": {"sa.key": secret`: "is damaged", `{"format": 1, "files": {"../x": "eA=="}}`: "is damaged",
+		`{"format": 3}`: "has format 3", `{"format": 1, "files": {"sa.key": secret`: "is damaged",
+		`{"format": 1, "files": {"../x": "eA=="}}`: "is damaged",
 	} {
 		w := newWorkstation(t)
 		store := pki.Open(w.cluster.PKI.Dir, pki.Keys{})

@@ -248,7 +248,8 @@ func (e *episode) paste(t *testing.T, command string) {
 	}
 	r := run{code: code, wayBack: printedCommand.FindString(stderr)}
 	lines := json.NewDecoder(strings.NewReader(stdout)) // the plan and the result
-	if lines.Decode(&r) != nil || lines.Decode(&r) != nil || !strings.Contains(stdout, `"kind":"result"`) {
+	noPlan, noResult := lines.Decode(&r), lines.Decode(&r)
+	if noPlan != nil || noResult != nil || !strings.Contains(stdout, `"kind":"result"`) {
 		t.Fatal("the command has no result")
 	}
 	t.Logf("%d writes, %d left out, exit code %d", len(r.Plan.Writes), len(r.Plan.LeftOut), code)

@@ -100,7 +100,7 @@ func TestFreshCloneNoticesThatKubernetesIsGone(t *testing.T) {
 	}
 	_, err := l.client(0).Delete(l.context(), key)
 	l.must(err)
-	if !isLost() || !isLost() {
+	if first, second := isLost(), isLost(); !first || !second {
 		t.Fatal("the loss is not reported each time")
 	}
 	l.opts.NewKubernetes = true
