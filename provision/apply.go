@@ -320,7 +320,9 @@ func (r *Report) Problems() []Finding { return slices.Concat(r.KubernetesDown, r
 func (r *Report) askStatus(ctx context.Context, s *converge.State) {
 	read := converge.ReadOptions{APIServers: true, SkipDataSources: true}
 	// A problem of the first reading may have ended while the run waited for the members.
-	if _, hadProblem := s.Findings.First(); s.Changes() == 0 && s.Plan.Empty() && !hadProblem {
+	_, hadProblem := s.Findings.First()
+	wasIdleApply := s.Plan != nil && s.Plan.Empty() && s.Changes() == 0 // a repeated adopt or restore has no plan
+	if wasIdleApply && !hadProblem {
 		read.HasFacts, read.Earlier = true, s.Readings
 	}
 	seen := s.ReadCluster(ctx, read)

@@ -145,6 +145,8 @@ func (a *adoptionLab) mustAdopt() *provision.AdoptReport {
 func (a *adoptionLab) mustRest() {
 	a.t.Helper()
 	a.mustBeDone()
+	defer func(before bool) { a.opts.AskKubernetes = before }(a.opts.AskKubernetes)
+	a.opts.AskKubernetes = true // as the command does
 	if again := a.mustAdopt(); again.Changes != 0 {
 		a.t.Errorf("adopt again makes %d changes: %q", again.Changes, a.events.texts(engine.Changed))
 	}
