@@ -156,7 +156,7 @@ func (o sendOptions) sendAndRecord(ctx context.Context, file string, last report
 	switch {
 	case result.Error != "" && time.Now().Before(result.RetryAt):
 		next := result.RetryAt.Format(time.RFC3339)
-		cause := fmt.Errorf("send the snapshot to %s: %s; next attempt after %s", result.To, result.Error, next)
+		cause := fmt.Errorf("send the snapshot to %s (next attempt after %s): %s", result.To, next, result.Error)
 		return result, hint.Add(cause, "%s", result.Hint)
 	case result.Error != "":
 		return result, hint.Add(fmt.Errorf("send the snapshot to %s: %s", result.To, result.Error), "%s", result.Hint)
