@@ -2,6 +2,7 @@ package removal
 
 import (
 	"context"
+	_ "embed"
 	"fmt"
 	"path"
 	"regexp"
@@ -128,18 +129,10 @@ const snapshotNames = "-????????T??????Z-r*"
 
 // snapshotScript tells the files of the member $3 from those of others, which a shared directory has. $4, unless it is empty,
 // has the IDs of its clusters: a copy and a restored cluster have the same names as their original.
-const snapshotScript = `ids=$4
-is_own() {
-	[ -e "$1" ] || { [ -z "$ids" ]; return; }
-	grep -qF "\"member\": \"$2\"" "$1" || return
-	for id in $ids; do grep -qF "\"clusterID\": \"$id\"" "$1" && return; done
-	[ -z "$ids" ]
-}
-for file in "$1/$2"` + snapshotNames + ` "$1/.$2".part "$1/.$2".part.age.part "$1/.$2".sent.json \
-	"$1/.$2.$3".part "$1/.$2.$3".part.age.part "$1/.$2.$3".sent.json; do
-	[ -e "$file" ] || continue
-	if is_own "${file%.json}.json" "$3"; then echo "own $file"; else echo "other $file"; fi
-done`
+var snapshotScript = strings.ReplaceAll(snapshotSource, "@SnapshotNames@", snapshotNames)
+
+//go:embed scripts/snapshots.sh
+var snapshotSource string
 
 // snapshotLimit ends the wait for a file server.
 const snapshotLimit = 20 * time.Second
