@@ -52,7 +52,7 @@ const firstIndex = 3
 type Tree struct {
 	r    pebble.Reader
 	head *v2pb.Head
-	// Collect, unless it is nil, is told the memory of each node that Get lists. Its error ends the Get.
+	// Collect, unless it is nil, receives the memory of each node that Get lists. Its error ends the Get.
 	Collect func(bytes int) error
 }
 
