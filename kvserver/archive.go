@@ -12,6 +12,7 @@ import (
 	"muster/kvserver/archive"
 	"muster/kvserver/hint"
 	"muster/kvserver/internal/backup/etcdsnap"
+	"muster/kvserver/report"
 	"muster/pki/userkey"
 )
 
@@ -60,11 +61,12 @@ func (s *Server) archive(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	token, _ := report.SplitToken(s.config.InitialClusterToken)
 	config := archive.Config{
 		Place: c.Place, Source: s.replica, Linearize: s.replica.Linearize, Every: c.Every, Keep: c.Keep, Recipient: recipient,
 		Dir: filepath.Join(s.config.DataDir, "verify"), DiskRecord: filepath.Join(s.config.DataDir, "backup-disk"), Archived: s.replica.Archived,
 		KeepDaily: c.KeepDaily, KeepMonthly: c.KeepMonthly,
-		Export: etcdsnap.Write, Token: s.config.InitialClusterToken, Name: c.ClusterName,
+		Export: etcdsnap.Write, Token: token, Name: c.ClusterName,
 		Metrics: archive.NewMetrics(s.metrics.registry), Clock: clockwork.NewRealClock(), Logger: s.config.Logger, Platform: s.config.Platform,
 	}
 	writer, err := archive.NewWriter(config)

@@ -12,6 +12,7 @@ import (
 
 	"muster/kvserver/hint"
 	"muster/kvserver/internal/replica"
+	"muster/kvserver/report"
 	"muster/kvserver/sockets"
 	"muster/kvserver/tlsfiles"
 )
@@ -60,6 +61,7 @@ func (c *Config) checkAddresses() error {
 
 func (c *Config) checkData() error {
 	config := replica.Config{Dir: c.DataDir, LogDir: c.WALDir, ForceNewCluster: c.ForceNewCluster}
-	config.Self.Name, config.Cluster.Token = c.Name, cmp.Or(c.Discovery.Service.Token, c.InitialClusterToken)
+	config.Self.Name = c.Name
+	config.Cluster.Token, _ = report.SplitToken(cmp.Or(c.Discovery.Service.Token, c.InitialClusterToken))
 	return replica.CheckFiles(config)
 }

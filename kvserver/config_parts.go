@@ -17,6 +17,7 @@ import (
 	"muster/kvserver/internal/network/clientport"
 	"muster/kvserver/internal/network/peerport"
 	"muster/kvserver/internal/replica"
+	"muster/kvserver/report"
 	"muster/kvserver/sockets"
 	"muster/kvserver/tlsfiles"
 )
@@ -55,6 +56,7 @@ func (c *Config) member() (memberid.Cluster, memberid.Peer, error) {
 	if err != nil {
 		return cluster, memberid.Peer{}, err
 	}
+	cluster.Token, _ = report.SplitToken(cluster.Token)
 	self, err := cluster.ByName(c.Name)
 	return cluster, self, err
 }

@@ -12,6 +12,7 @@ import (
 	"muster/kvserver/disk"
 	"muster/kvserver/hint"
 	"muster/kvserver/internal/replica/internal/jsonrecord"
+	"muster/kvserver/report"
 )
 
 const (
@@ -109,7 +110,7 @@ func (i Identity) Check(dir, name, token string) error {
 	if i.Name != name {
 		return hint.Add(fmt.Errorf("%w: %s was created by member %q, but --name is %q", ErrForeignData, dir, i.Name, name), "use the data directory of this member, or an empty one; to run a copy, pass --name=%s, or --force-new-cluster for a new cluster of one member", i.Name)
 	}
-	if i.Token != token {
+	if stored, _ := report.SplitToken(i.Token); stored != token { // release 0.11.0 stores the suffix, too
 		return hint.Add(fmt.Errorf("%w: %s was created with --initial-cluster-token %q, but the flag is now %q", ErrForeignData, dir, i.Token, token), "pass --initial-cluster-token %q: the token of a cluster cannot change", i.Token)
 	}
 	return nil
