@@ -56,7 +56,7 @@ func applySteps(o Options, s *converge.State) (read, decide, change []engine.Ste
 func changeSteps(s *converge.State) []engine.Step {
 	_, deliver := apiServerSteps(s)
 	steps := []engine.Step{
-		engine.Once("remember", forgetEnded(s)),
+		engine.Once("remember", beginCluster(s)),
 		engine.Once("certificates", func(ctx context.Context) error {
 			if err := s.Share(ctx); err != nil {
 				return err
@@ -66,7 +66,11 @@ func changeSteps(s *converge.State) []engine.Step {
 	}
 	if kubekeys.Wanted(s.Cluster) {
 		steps = append(steps, engine.Once(kube.KeysStep, func(ctx context.Context) error {
-			return s.ControlPlane().SaveKeys(ctx, s.Plan.Changes)
+			err := s.ControlPlane().SaveKeys(ctx, s.Plan.Changes)
+			if errors.Is(err, kube.ErrKeysLocked) {
+				s.UnsavedKeys, err = err, ctx.Err()
+			}
+			return err
 		}))
 	}
 	steps = append(steps, installSteps(s)...)

@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,7 +46,7 @@ func (f *Failure) Error() string {
 // incomplete returns the Failure of an operation that has left hosts out, or nil. It is a step, so
 // that the events and the hooks show it.
 func incomplete(ctx context.Context, s *converge.State) error {
-	err := s.Incomplete()
+	err := cmp.Or(s.Incomplete(), s.UnsavedKeys)
 	if err == nil {
 		return nil
 	}

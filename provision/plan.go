@@ -262,13 +262,14 @@ func warnOfReset(s *converge.State, spans []archive.Span) {
 	s.Report(engine.Warning, "history", "", cause+"; to bring that back instead, run muster "+command)
 }
 
-// forgetEnded ends the ledger's entry before a new cluster is created, which may get the same ID.
-func forgetEnded(s *converge.State) func(context.Context) error {
+// beginCluster ends the ledger's entry before a new cluster is created, and chooses its token.
+func beginCluster(s *converge.State) func(context.Context) error {
 	return func(context.Context) error {
-		if neverInstalled(s) {
-			s.ForgetCluster()
+		if !neverInstalled(s) {
+			return nil
 		}
-		return nil
+		s.ForgetCluster()
+		return s.ChooseToken()
 	}
 }
 
@@ -278,7 +279,7 @@ func unformed(ctx context.Context, s *converge.State) []*engine.Host {
 	begun := s.Only(func(h *engine.Host) bool { return h.Facts.Data == actual.DataFilled })
 	differs := slices.ContainsFunc(begun, func(h *engine.Host) bool {
 		installed, known := planning.BootstrapOf(h.Facts.Files[h.Unit().Path].Text)
-		return known && installed.State == "new" && installed != desired.Founding(s.Cluster)
+		return known && installed.State == "new" && installed.InitialCluster != desired.Founding(s.Cluster).InitialCluster
 	})
 	used := slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool {
 		record := h.Facts.Record

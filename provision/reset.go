@@ -141,6 +141,7 @@ func Reset(ctx context.Context, cluster *inventory.Cluster, o Options, reset Res
 	}
 	if reset.Data && !elsewhere {
 		s.ForgetCluster()
+		return r.Changes(), s.EndCopy()
 	}
 	return r.Changes(), nil
 }

@@ -181,6 +181,8 @@ type RestoreReport struct {
 	Status   Status
 	// Before is the snapshot of the state that was replaced; empty if none was saved.
 	Before string
+	// Copy says that the cluster is a copy, which leaves the backups and the kube-apiservers of its original alone.
+	Copy bool
 	// NewCA says that the CA was created, so that every client needs new files.
 	NewCA bool
 	restore.Moves
@@ -258,10 +260,13 @@ func runRestore(ctx context.Context, begun time.Time, o Options, how RestoreOpti
 		return nil, failure
 	}
 	s.RememberVerified(ctx)
+	if s.Before != "" {
+		s.Members.CopyToHost(ctx, s.Before)
+	}
 	encryptWorkingCopy(ctx, s.State, how.File)
 	report := &RestoreReport{
 		Snapshot: s.Saved, Revision: s.Contents.Revision, Changes: s.Changes(), Elapsed: time.Since(begun), Status: verified(ctx, s.State),
-		Before: s.Before, NewCA: s.NewCA, Moves: s.Moves(), ControlPlane: restarts,
+		Before: s.Before, Copy: s.Copy.Is, NewCA: s.NewCA, Moves: s.Moves(), ControlPlane: restarts,
 	}
 	report.Remaining = remaining(ctx, s.State, o) // ControlPlane tells of Kubernetes
 	return report, nil

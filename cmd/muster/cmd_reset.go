@@ -12,7 +12,6 @@ import (
 	"muster/cmd/muster/internal/ui/paste"
 	"muster/cmd/muster/internal/ui/question"
 	"muster/provision"
-	"muster/provision/snapshot"
 )
 
 func newResetCommand(a *app) *cobra.Command {
@@ -64,12 +63,13 @@ func (a *app) reset(ctx context.Context, flags operationFlags, data bool) error 
 	hosts := hostNames(cluster)
 	d := a.newDialog(hosts)
 	stays := keptData{advice: a.advice}
-	elsewhere, saved := false, ""
+	elsewhere, isCopy, saved := false, false, ""
 	changes, err := provision.Reset(ctx, cluster, a.options(ctx, flags, d), provision.ResetOptions{
 		Data:      data,
 		Kept:      stays.add,
 		Elsewhere: func() { elsewhere = true },
 		Review: func(o provision.Outlook) (bool, error) {
+			isCopy = o.Copy
 			return d.ask(ctx, a.withFiles(question.Reset(cluster, o, data), o), flags.consent())
 		},
 		Saved: func(file string) { saved = file },
@@ -103,7 +103,7 @@ func (a *app) reset(ctx context.Context, flags operationFlags, data bool) error 
 		}
 		fmt.Fprintf(w, "cluster %s is removed from %s; "+kept+"\n%s", cluster.Name, count(len(hosts), "host"), cluster.PKI.Dir, stays.text())
 		if saved != "" {
-			fmt.Fprintf(w, "to bring the cluster back, with all its writes:\n  muster %s\n", snapshot.RestoreCommand(saved))
+			fmt.Fprintf(w, "to bring the cluster back, with all its writes:\n  muster %s\n", restoreCommand(saved, isCopy))
 		}
 	})
 }

@@ -223,9 +223,16 @@ func printAftermath(w io.Writer, cluster *inventory.Cluster, r *provision.Restor
 		text += "the CA is new: every client needs new certificate files from " + provision.ClientFilesFrom(cluster) + "\n"
 	}
 	if r.Before != "" {
-		text += fmt.Sprintf("to return to the state before:\n  %s %s %s\n", invocation("muster"), snapshot.RestoreCommand(r.Before), inventoryFlags(cluster, several))
+		text += fmt.Sprintf("to return to the state before:\n  %s %s %s\n", invocation("muster"), restoreCommand(r.Before, r.Copy), inventoryFlags(cluster, several))
 	}
 	fmt.Fprint(w, "\n"+text)
+}
+
+func restoreCommand(file string, isCopy bool) string {
+	if isCopy {
+		return snapshot.RestoreCommand(file) + " --copy"
+	}
+	return snapshot.RestoreCommand(file)
 }
 
 func controlPlaneError(r *provision.RestoreReport) error {

@@ -69,6 +69,7 @@ type Cluster struct {
 	// Token is the --initial-cluster-token: clusters with different tokens
 	// never mix, even when their addresses overlap. Defaults to
 	// etcd-cluster-NAME, and to etcd's own default for a stacked cluster.
+	// A new cluster adds a random suffix to the default, and so has an ID of its own.
 	Token string `yaml:"token,omitempty" json:"token,omitempty"`
 	// Instance separates this cluster from other clusters on the same
 	// machines: with the instance events, its unit is musterd-events.service
@@ -125,6 +126,9 @@ type Cluster struct {
 // Siblings are the clusters of other documents in the same file that have the
 // same CA: together they are the stores of one Kubernetes.
 func (c *Cluster) Siblings() []*Cluster { return c.siblings }
+
+// SetsToken reports whether the inventory has a token of its own. Otherwise a new cluster gets a random suffix.
+func (c *Cluster) SetsToken() bool { return c.doc != nil && c.doc.given("token") }
 
 // Dir is the directory of the inventory, absolute.
 func (c *Cluster) Dir() string { return c.dir }

@@ -57,7 +57,7 @@ type Change struct {
 	// Task says how the installer makes the change.
 	Task Task `json:"-"`
 	// Content identifies the content of a file that is created, if it is known before. It
-	// is part of what a person agrees to, and is not shown.
+	// is part of what a person agrees to, and is not shown. It leaves out the random suffix of a new cluster's token.
 	Content string `json:"-"`
 	// Shared says that the certificate is that of other clusters too, whose run
 	// may make it first.

@@ -158,6 +158,10 @@ func isEdited(have, want []string) bool {
 		delete(is, kept)
 		delete(should, kept)
 	}
+	for _, flags := range []map[string]string{is, should} {
+		token, _ := report.SplitToken(flags["--initial-cluster-token"])
+		flags["--initial-cluster-token"] = cmp.Or(token, inventory.StackedToken)
+	}
 	return !maps.Equal(is, should)
 }
 

@@ -69,12 +69,7 @@ func (c *reader) readWorkstation(s Target) {
 	}
 	c.Ledger, c.Snapshots, c.Certificates = ReadLedger(c.cluster), readingOf(localSnapshots(c.cluster)), readingOf(c.readCertificates())
 	c.Copies = readingOf(c.o.PKI.Copies(c.Now))
-	c.Ledger.Value.FindNewCluster(s.Records())
-	for _, h := range s.Hosts { // the job may run on another machine, or in a fresh clone
-		if run := h.Facts.LastSeen.RenewalRun; run.After(c.Ledger.Value.RenewalRun) {
-			c.Ledger.Value.RenewalRun = run
-		}
-	}
+	c.Ledger.Value.UseHosts(s.Records())
 }
 
 // deliversTo returns the names and addresses of the machines that get the certificate of the kube-apiserver.
@@ -96,7 +91,7 @@ func deliversTo(cluster *inventory.Cluster) (all []string) {
 // Records returns the hosts as the ledger takes them.
 func (s Target) Records() (hosts []workstation.Host) {
 	for _, h := range s.Hosts {
-		hosts = append(hosts, workstation.Host{Name: h.Name, ClientURL: h.Want.Member.ClientURL, Record: h.Facts.Record})
+		hosts = append(hosts, workstation.Host{Name: h.Name, ClientURL: h.Want.Member.ClientURL, Record: h.Facts.Record, LastSeen: h.Facts.LastSeen})
 	}
 	return hosts
 }

@@ -12,6 +12,33 @@ import (
 type Host struct {
 	Name, ClientURL string
 	Record          actual.Record
+	LastSeen        actual.LastSeen
+}
+
+// UseHosts adds what other checkouts have left on the hosts. The entry only counts where it knows more, as after all hosts were rolled back.
+func (e *Ledger) UseHosts(hosts []Host) {
+	e.FindNewCluster(hosts)
+	for _, h := range hosts {
+		if run := h.LastSeen.RenewalRun; run.After(e.RenewalRun) {
+			e.RenewalRun = run
+		}
+		seen := h.Progress(e.ClusterID)
+		sameHistory := e.History == "" || e.History == seen.History
+		if sameHistory && seen.Revision > e.Reached {
+			e.Saw(e.ClusterID, seen.Revision, latest(e.Seen, seen.Seen))
+			e.History, e.Lineage = seen.History, seen.Lineage
+		}
+	}
+}
+
+// Progress returns how far the host has seen a cluster come. A reset with release 0.11.0 leaves the file
+// of a deleted cluster, whose successor can have the same ID.
+func (h Host) Progress(clusterID string) actual.Progress {
+	seen := h.LastSeen.Of(clusterID).Progress
+	if clusterID == "" || h.Record.ClusterID != clusterID || seen.Seen.Before(h.Record.Joined) {
+		return actual.Progress{}
+	}
+	return seen
 }
 
 // SawOn is Saw for a cluster that has just answered on some hosts. It keeps the entry and returns

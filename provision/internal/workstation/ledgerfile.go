@@ -69,6 +69,24 @@ func Separate(cluster *inventory.Cluster) error {
 	return update(cluster, copyPath(cluster, cluster.Hosts[0]), func(e *Ledger) { *e = Ledger{} })
 }
 
+// EndCopy ends the ledger of a copy whose data is deleted, so that the next command on its hosts decides again.
+// With keep it becomes the cluster's own ledger, unless that has a cluster.
+func EndCopy(cluster *inventory.Cluster, keep bool) error {
+	ordinary := filepath.Join(Dir(cluster), "ledger.json")
+	for path := ofCopy(cluster); path != ""; path = ofCopy(cluster) {
+		other, err := readStateFile(ordinary)
+		if keep && err == nil && other.ClusterID == "" {
+			err = os.Rename(path, ordinary)
+		} else {
+			err = os.Remove(path)
+		}
+		if err != nil {
+			return fmt.Errorf("end the ledger of the copy: %w", err)
+		}
+	}
+	return nil
+}
+
 // ReadLedger returns what the state file and the member list say of a cluster. If one of them cannot be read,
 // it returns what the other one says, and the error.
 func ReadLedger(cluster *inventory.Cluster) (Ledger, error) {

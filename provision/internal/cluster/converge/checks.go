@@ -199,6 +199,9 @@ func (s *State) FindPrograms(ctx context.Context) error {
 	if err := found.OrNil(); err != nil {
 		return err
 	}
+	if err := s.surveyor().checkTokenSupport(ctx); err != nil {
+		return err
+	}
 	s.images = map[string]string{}
 	for _, h := range s.Hosts {
 		if !h.Unit().IsPod() {

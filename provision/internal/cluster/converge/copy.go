@@ -39,3 +39,13 @@ func (s *State) BackupBelongsToOriginal() bool {
 	b := s.Cluster.Backup
 	return b != nil && b.To != "" && path.Clean(b.To) == path.Clean(s.Copy.Spares)
 }
+
+// OwnsBackup reports whether the cluster has a backup location that is not that of an original, as staging has.
+func (s *State) OwnsBackup() bool {
+	return s.Cluster.Backup != nil && s.Cluster.Backup.To != "" && !s.BackupBelongsToOriginal()
+}
+
+// EndCopy is for a cluster whose data is deleted: with that data it has ceased to be a copy.
+func (s *State) EndCopy() error {
+	return workstation.EndCopy(s.Cluster, s.OwnsBackup()) // that location has a history, of which only this ledger knows the end
+}

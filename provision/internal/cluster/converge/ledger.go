@@ -31,7 +31,7 @@ func (s *State) Remember(ctx context.Context, r *collector.Result) {
 	if best >= 0 {
 		told := r.Evidence.Hosts[best].History.Value
 		told.Revision = r.Hosts[best].Member.Revision
-		s.rememberHistory(r.Hosts[best].ClusterID, told)
+		s.rememberHistory(ctx, r.Hosts[best].ClusterID, told)
 		s.RememberKubernetes(ctx, r)
 	}
 }
@@ -53,13 +53,14 @@ func (s *State) RememberKubernetes(ctx context.Context, r *collector.Result) {
 			e.Kubernetes = workstation.Kubernetes(held.Kubernetes)
 		}
 	})
-	s.noteOnHosts(ctx, func(seen *actual.LastSeen) bool {
+	s.noteOnHosts(ctx, func(_ *engine.Host, seen *actual.LastSeen) bool {
 		kept := diagnosis.Kubernetes(seen.Kubernetes)
 		same := seen.ClusterID == held.ClusterID && kept.Is(held.Kubernetes)
 		if same && held.Seen.Sub(kept.Seen) < lastSeenEvery {
 			return false
 		}
-		seen.ClusterID, seen.Kubernetes = held.ClusterID, actual.Kubernetes(held.Kubernetes)
+		*seen = seen.Of(held.ClusterID)
+		seen.Kubernetes = actual.Kubernetes(held.Kubernetes)
 		return true
 	})
 }
@@ -71,7 +72,7 @@ const lastSeenEvery = time.Hour
 func (s *State) RememberRenewal(ctx context.Context) {
 	now := time.Now().UTC().Truncate(time.Second)
 	s.Note(func(e *workstation.Ledger) { e.RenewalRun = now })
-	s.noteOnHosts(ctx, func(seen *actual.LastSeen) bool {
+	s.noteOnHosts(ctx, func(_ *engine.Host, seen *actual.LastSeen) bool {
 		due := now.Sub(seen.RenewalRun) >= lastSeenEvery
 		seen.RenewalRun = now
 		return due
@@ -80,11 +81,11 @@ func (s *State) RememberRenewal(ctx context.Context) {
 
 // noteOnHosts writes the record of each host for which change returns true. One host is enough for the
 // next reader, so a failure is no error.
-func (s *State) noteOnHosts(ctx context.Context, change func(*actual.LastSeen) bool) {
+func (s *State) noteOnHosts(ctx context.Context, change func(*engine.Host, *actual.LastSeen) bool) {
 	_ = s.On(s.Hosts, func(h *engine.Host) error {
 		seen := h.Facts.LastSeen
 		writable := h.Remote != nil && h.Remote.Privilege().Problem == "" && h.Facts.Record.ClusterID != "" && !seen.IsNewer()
-		if !writable || !change(&seen) {
+		if !writable || !change(h, &seen) {
 			return nil
 		}
 		if _, err := h.Remote.Run(ctx, seen.Store(h.Want.Paths.LastSeen)); err != nil {
@@ -102,6 +103,7 @@ func (s *State) noteOnHosts(ctx context.Context, change func(*actual.LastSeen) b
 func (s *State) RememberVerified(ctx context.Context) (doubtful bool) {
 	h := s.Hosts[0]
 	known, history := collector.ReadLedger(s.Cluster).Value, collector.ReadHistory(ctx, collector.TargetHost(h))
+	known.UseHosts(collector.TargetOf(s.Run).Records())
 	told := history.Value
 	clusterID := strconv.FormatUint(s.Roster.Views[h.Name].ClusterID, 16)
 	if history.State != collector.Present {
@@ -111,10 +113,10 @@ func (s *State) RememberVerified(ctx context.Context) (doubtful bool) {
 	if known.History == told.History && (relation == report.Behind || relation == report.Forked) {
 		return true
 	}
-	return !s.rememberHistory(clusterID, told)
+	return !s.rememberHistory(ctx, clusterID, told)
 }
 
-func (s *State) rememberHistory(clusterID string, told report.History) (current bool) {
+func (s *State) rememberHistory(ctx context.Context, clusterID string, told report.History) (current bool) {
 	lineage, _ := told.Lineage.MarshalText() // it never fails
 	hasLineage := len(told.Lineage.Terms) > 0
 	current = true // also if the ledger cannot be opened
@@ -132,7 +134,23 @@ func (s *State) rememberHistory(clusterID string, told report.History) (current 
 			e.History, e.Lineage = told.History, string(lineage)
 		}
 	})
-	return current
+	if !current {
+		return false
+	}
+	now := actual.Progress{Revision: told.Revision, Seen: time.Now().UTC()}
+	if hasLineage {
+		now.History, now.Lineage = told.History, string(lineage)
+	}
+	s.noteOnHosts(ctx, func(h *engine.Host, seen *actual.LastSeen) bool {
+		kept := workstation.Host{Record: h.Facts.Record, LastSeen: *seen}.Progress(clusterID)
+		if h.Facts.Record.ClusterID != clusterID || now.Revision <= kept.Revision {
+			return false
+		}
+		*seen = seen.Of(clusterID)
+		seen.Progress = now
+		return true
+	})
+	return true
 }
 
 // ForgetCluster notes that the operator has given up the data of the cluster. A ledger that cannot be read stays as it is.

@@ -45,6 +45,8 @@ type State struct {
 	Plan *plan.Plan
 	// OutdatedLists say how a person corrects the kube-apiservers that the run has left with other members.
 	OutdatedLists []string
+	// UnsavedKeys is why the run has gone on without saving the keys of Kubernetes that its plan lists.
+	UnsavedKeys error
 	// Copy says whether the cluster is a copy of another one.
 	Copy Copy
 	// ServerChange is set if the server of the inventory cannot use the data of the hosts.
@@ -70,6 +72,8 @@ type State struct {
 	// keepsRenewed leaves certificates as they are that kubeadm has renewed.
 	keepsRenewed bool
 	adopted      bool
+	// noTokenSuffix is that of desired.Known.
+	noTokenSuffix bool
 }
 
 // New prepares the hosts of a run. Until the certificates exist, their files have no content.
@@ -112,7 +116,7 @@ func (s *State) UpdateWant() error {
 // updateWant reads the facts of no other hosts, which may be changing.
 func (s surveyor) updateWant(hosts []*engine.Host, unguarded map[string]bool) error {
 	known := desired.Known{Bootstraps: s.bootstraps, Images: s.images, Unguarded: unguarded, Systems: map[string]desired.System{}}
-	known.Adopted = s.adopted
+	known.Adopted, known.NoTokenSuffix = s.adopted, s.noTokenSuffix
 	known.NoReadyz, known.ExperimentalFlags, known.Manifests = map[string]bool{}, map[string]bool{}, map[string]string{}
 	for _, h := range hosts {
 		known.Systems[h.Name] = h.Facts.System

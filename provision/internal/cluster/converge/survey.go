@@ -1,6 +1,7 @@
 package converge
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -110,8 +111,8 @@ func (s surveyor) assignRoles() error {
 		case h.Role == engine.Replaced:
 		case hasBegun(h) && known:
 			s.bootstraps[h.Name] = own
-		case !begun || hasBegun(h):
-		case s.founds(h, founding):
+		case hasBegun(h):
+		case !begun || s.founds(h, founding):
 			s.bootstraps[h.Name] = founding
 		default:
 			h.Role = engine.Joins
@@ -134,11 +135,15 @@ func (s surveyor) founding() (b desired.Bootstrap, begun bool) {
 		if h.Facts.Record.ClusterID != "" {
 			begun = true
 		}
+		own, known := planning.BootstrapOf(h.Facts.Files[h.Unit().Path].Text)
+		if h.Facts.Record != (actual.Record{}) { // an interrupted first apply has written that unit, and a reboot may start it
+			b.TokenSuffix = cmp.Or(b.TokenSuffix, own.TokenSuffix)
+		}
 		if !hasBegun(h) {
 			continue
 		}
 		begun = true
-		if own, ok := planning.BootstrapOf(h.Facts.Files[h.Unit().Path].Text); ok && own.State == "new" {
+		if known && own.State == "new" {
 			return own, true
 		}
 	}

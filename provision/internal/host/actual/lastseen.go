@@ -11,11 +11,28 @@ import (
 // only read may write it, and take no lock for that.
 type LastSeen struct {
 	Format int `json:"format"`
-	// Kubernetes is the one that the cluster with this ID holds. A restore changes the ID, and so starts without one.
+	// Progress and Kubernetes are those of the cluster with this ID. A restore changes the ID, and so starts without them.
 	ClusterID  string     `json:"clusterID,omitempty"`
+	Progress   Progress   `json:"progress,omitzero"`
 	Kubernetes Kubernetes `json:"kubernetes,omitzero"`
 	// RenewalRun is when the renewal cron job has last left no certificate due.
 	RenewalRun time.Time `json:"renewalRun,omitzero"`
+}
+
+// Progress is the highest revision that a member has reported, with its history and its lineage.
+type Progress struct {
+	Revision int64     `json:"revision"`
+	History  string    `json:"history,omitempty"`
+	Lineage  string    `json:"lineage,omitempty"`
+	Seen     time.Time `json:"seen"`
+}
+
+// Of returns what was last seen of a cluster.
+func (s LastSeen) Of(clusterID string) LastSeen {
+	if s.ClusterID == clusterID {
+		return s
+	}
+	return LastSeen{Format: s.Format, ClusterID: clusterID, RenewalRun: s.RenewalRun}
 }
 
 // Kubernetes has the fields of diagnosis.Kubernetes.

@@ -82,6 +82,8 @@ type Known struct {
 	Systems map[string]System
 	// Adopted says that another installer has created the cluster.
 	Adopted bool
+	// NoTokenSuffix is for musterd 0.11.0, which refuses a data directory that has the token without its suffix.
+	NoTokenSuffix bool
 }
 
 // Bootstrap is what a member is told about its cluster for the time when it
@@ -92,6 +94,8 @@ type Bootstrap struct {
 	InitialCluster string
 	// State is "new" for a founding member and "existing" for one that joins.
 	State string
+	// TokenSuffix follows the token of a founding member, so that no two clusters have one ID. See report.SplitToken.
+	TokenSuffix string
 }
 
 // Founding is the Bootstrap of a cluster that the whole inventory founds.
@@ -113,6 +117,9 @@ func For(cluster *inventory.Cluster, bundle pki.Bundle, known Known) ([]Host, er
 		bootstrap, ok := known.Bootstraps[h.Name]
 		if !ok {
 			bootstrap = Founding(cluster)
+		}
+		if known.NoTokenSuffix {
+			bootstrap.TokenSuffix = ""
 		}
 		pairs, ok := bundle.Hosts[h.Name]
 		if !ok {
@@ -287,7 +294,7 @@ func serverFiles(cluster *inventory.Cluster, files []File) []string {
 func arguments(cluster *inventory.Cluster, h inventory.Host, bootstrap Bootstrap, pkiDir string) []templates.Argument {
 	args := ownArguments(h, pkiDir, []templates.Argument{
 		{Flag: "initial-cluster", Value: bootstrap.InitialCluster},
-		{Flag: "initial-cluster-token", Value: cluster.Token},
+		{Flag: "initial-cluster-token", Value: cluster.Token + bootstrap.TokenSuffix},
 		{Flag: "initial-cluster-state", Value: bootstrap.State},
 	})
 	return slices.Concat(args, archiveArguments(cluster, pkiDir), flagArguments(h.Server.Flags))

@@ -114,8 +114,8 @@ func podArguments(cluster *inventory.Cluster, h inventory.Host, bootstrap Bootst
 	if bootstrap.State != foundingState {
 		founding = append(founding, templates.Argument{Flag: "initial-cluster-state", Value: bootstrap.State})
 	}
-	if cluster.Token != inventory.StackedToken {
-		founding = append(founding, templates.Argument{Flag: "initial-cluster-token", Value: cluster.Token})
+	if token := cluster.Token + bootstrap.TokenSuffix; token != inventory.StackedToken {
+		founding = append(founding, templates.Argument{Flag: "initial-cluster-token", Value: token})
 	}
 	flags := map[string]string{"snapshot-count": "10000"}
 	maps.Copy(flags, withKubeadmFlags(h, experimental))

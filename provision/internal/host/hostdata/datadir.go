@@ -30,7 +30,7 @@ const (
 	SourceSuffix = ".source" + UnpackedSuffix
 	// RecoverySuffix is that of the file which shows that a recovery has begun to stop the members.
 	RecoverySuffix = ".recovery" + UnpackedSuffix
-	// SafetySuffix is that of the directory with the snapshot from before a repair.
+	// SafetySuffix is that of the directory with the snapshot from before the last change of members, or restore.
 	SafetySuffix = ".before-repair"
 	// SalvagedSuffix is that of the snapshot that musterd salvage saves.
 	SalvagedSuffix = salvageSuffix + ".db"

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/kvserver/report"
 	"muster/provision/internal/host/desired"
 	"muster/templates"
 )
@@ -164,6 +165,8 @@ func BootstrapOf(unit string) (b desired.Bootstrap, ok bool) {
 			b.InitialCluster = f.value
 		case "initial-cluster-state":
 			b.State = f.value
+		case "initial-cluster-token":
+			_, b.TokenSuffix = report.SplitToken(f.value)
 		}
 	}
 	return b, b.InitialCluster != "" && (b.State == "new" || b.State == "existing")

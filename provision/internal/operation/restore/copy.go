@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,15 +9,13 @@ import (
 
 	"muster/provision/archive"
 	"muster/provision/hint"
-	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/workstation"
 )
 
-// decideCopy determines whether the restored cluster is a copy. An inventory that has made one always
-// does: the original may only be out of reach.
+// decideCopy determines whether the restored cluster is a copy.
 func (s *Restore) decideCopy(ctx context.Context, seen *collector.Result) (err error) {
 	told := s.MakesCopy
 	switch original := seen.Original; {
@@ -25,10 +24,9 @@ func (s *Restore) decideCopy(ctx context.Context, seen *collector.Result) (err e
 		s.becomeCopy(seen)
 	case told:
 		err = s.refuseOwnHosts(seen)
-	case workstation.IsSeparate(s.Cluster):
-		s.Report(engine.Note, "examine", "", "these hosts get a COPY again, as this inventory has made one before")
+	case s.Copy.Is:
+		err = s.stayCopy()
 	case s.plan().LosesWrites:
-		s.Copy = converge.Copy{}
 		told, err = s.copyOrReplacement(ctx, seen)
 	}
 	if err != nil {
@@ -43,6 +41,22 @@ func (s *Restore) decideCopy(ctx context.Context, seen *collector.Result) (err e
 		s.Report(engine.Note, "examine", "", "the copy has no continuous backup, because "+s.Copy.Spares+" belongs to the original")
 	}
 	return nil
+}
+
+// stayCopy refuses a restore on the hosts of a copy that may be meant to replace the original. As a copy the new
+// cluster would write no backup, and as a replacement it would compete with an original that is only out of reach.
+func (s *Restore) stayCopy() error {
+	source := cmp.Or(s.Origin.ClusterID, s.Source.ClusterID)
+	isOwnState := slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool {
+		return h.Facts.Record.Copy && source != "" && h.Facts.Record.ClusterID == source
+	})
+	if !s.plan().LosesWrites || isOwnState || s.isOfOtherName() || s.OwnsBackup() {
+		s.Report(engine.Note, "examine", "", "the cluster on these hosts stays a COPY")
+		return nil
+	}
+	cause := fmt.Errorf("these hosts have a copy of cluster %s, which cannot become its replacement", s.Cluster.Name)
+	return engine.Local(hint.Add(cause, "pass --copy to restore the copy again; to replace the original on these hosts, "+
+		"first erase the copy with muster reset --data"))
 }
 
 // copyOrReplacement returns false for a replacement.

@@ -122,7 +122,7 @@ func (s *Restore) begins() int64 {
 func (s *Restore) recall(ctx context.Context, known workstation.Ledger) {
 	s.replaced.past.saw(known.Revision)
 	for _, h := range s.Hosts {
-		s.replaced.past.saw(h.Facts.Record.Began)
+		s.replaced.past.saw(max(h.Facts.Record.Began, h.Facts.LastSeen.Progress.Revision))
 	}
 	for _, dir := range []string{workstation.Dir(s.Cluster), s.Members.BackupDir("before-apply"), s.Members.BackupDir(beforeDir), filepath.Dir(s.Source.File)} {
 		saved, _ := snapshot.List(dir, s.Cluster.Name) // most of them do not exist

@@ -161,7 +161,11 @@ func (s *Restore) NoteWayBack() {
 }
 
 func (s *Restore) noteWayBack(state string) {
-	s.Report(engine.Note, "save", "", "to return to "+state+": muster "+snapshot.RestoreCommand(s.Before))
+	command := snapshot.RestoreCommand(s.Before)
+	if s.Copy.Is {
+		command += " --copy"
+	}
+	s.Report(engine.Note, "save", "", "to return to "+state+": muster "+command)
 }
 
 func (s *Restore) recordSaved(ctx context.Context, begun actual.Restoring) error {

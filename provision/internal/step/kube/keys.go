@@ -80,17 +80,17 @@ func (p Plane) PlanKeys(ctx context.Context) (changes []plan.Change) {
 	return changes
 }
 
+// ErrKeysLocked is wrapped by SaveKeys without the passphrase. That must not keep a cluster from being repaired, so a run fails only at its end.
+var ErrKeysLocked = errors.New("the keys of Kubernetes were not saved, because they are encrypted like the CA key")
+
 // SaveKeys makes the changes of PlanKeys.
 func (p Plane) SaveKeys(ctx context.Context, changes []plan.Change) error {
 	c := p.Run.Cluster
 	if !slices.ContainsFunc(changes, func(change plan.Change) bool { return change.Host == "" && change.Name == kubekeys.Folder(c) }) {
 		return nil
 	}
-	// A missing passphrase must not keep a cluster from being repaired either. status reports the keys until they are saved.
 	if err := p.Owner.PKI.UnlockKubernetesKeys(c.Name); err != nil {
-		const unsaved = "the keys of Kubernetes were not saved, because they are encrypted like the CA key"
-		p.Run.Report(engine.Warning, KeysStep, "", withHint(unsaved, err))
-		return ctx.Err()
+		return fmt.Errorf("%w: %w", ErrKeysLocked, err)
 	}
 	saved, _, missing := p.unsavedKeys(ctx, KeysStep, kubekeys.Load)
 	for _, v := range missing {

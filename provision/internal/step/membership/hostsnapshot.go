@@ -2,12 +2,20 @@ package membership
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"io"
+	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/dustin/go-humanize"
 
 	"muster/provision/base/meter"
 	"muster/provision/base/plural"
@@ -15,6 +23,7 @@ import (
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/desired"
 	"muster/provision/internal/host/hostdata"
+	"muster/provision/onhost/diskroom"
 	"muster/provision/remote"
 	"muster/provision/snapshot"
 )
@@ -22,24 +31,102 @@ import (
 // largeDownload is the size of a database for whose download a repair does not wait.
 const largeDownload = 16 << 20
 
-// saveNearby keeps the snapshot from before a repair on a host, and reports whether it has.
-func (c *Cluster) saveNearby(ctx context.Context) bool {
-	if len(c.Replaced) == 0 {
-		return false
+// keepOnHost saves the snapshot from before a change on a host, where it outlives the runner of a pipeline. That host
+// keeps only the latest one. A snapshot below some size is not saved.
+func (c *Cluster) keepOnHost(ctx context.Context, leastBytes int64) (kept bool, err error) {
+	recipient := c.Run.Cluster.Backup.EncryptTo()
+	for _, h := range c.sources(ctx) {
+		status, unknown := c.Status(ctx, h)
+		if unknown == nil && status.DbSize < leastBytes {
+			return false, nil
+		}
+		if err = unknown; err == nil {
+			err = checkRoom(ctx, h, status.DbSize, recipient != "")
+		}
+		if err == nil {
+			_, err = c.saveOn(ctx, h, hostdata.SafetySuffix, "--recipient="+recipient, "--data-dir="+h.Want.Member.DataDir)
+		}
+		if err == nil {
+			return true, nil
+		}
 	}
-	hosts := c.sources(ctx)
-	if len(hosts) == 0 {
-		return false
+	return false, err
+}
+
+// CopyToHost gives a host a snapshot that an operation has saved on the workstation, in the place of the one that keepOnHost
+// has left there. The operation has done its work, so a failure is only a warning.
+func (c *Cluster) CopyToHost(ctx context.Context, file string) {
+	saved, err := snapshot.ReadManifest(file)
+	if err == nil && saved == nil { // another run has saved it elsewhere, or it is the database of a stopped member
+		return
 	}
-	h := hosts[0]
-	if status, err := c.Status(ctx, h); err != nil || status.DbSize < largeDownload {
-		return false
-	}
-	_, err := c.saveOn(ctx, h, hostdata.SafetySuffix, "--recipient="+c.Run.Cluster.Backup.EncryptTo(), "--data-dir="+h.Want.Member.DataDir)
 	if err != nil {
-		c.Log.Info("the host cannot keep the snapshot", "host", h.Name, "error", err)
+		c.warnOfOnlyCopy(err)
+		return
 	}
-	return err == nil
+	for _, h := range c.Hosts {
+		dir := h.DataDir().Sibling(hostdata.SafetySuffix)
+		if err = copyTo(ctx, h, dir, file, cmp.Or(saved.EncryptedSize, saved.Size)); err == nil {
+			c.Report(engine.Note, "save", "", "copied it to "+h.Name+":"+path.Join(dir, filepath.Base(file)))
+			return
+		}
+	}
+	c.warnOfOnlyCopy(err)
+}
+
+func (c *Cluster) warnOfOnlyCopy(cause error) {
+	c.Report(engine.Warning, "save", "", fmt.Sprintf("no host keeps a copy of the snapshot (%v); a pipeline must save it as an artifact", cause))
+}
+
+func copyTo(ctx context.Context, h *engine.Host, dir, file string, size int64) error {
+	if err := checkRoom(ctx, h, size, false); err != nil {
+		return err
+	}
+	if _, err := h.Remote.Run(ctx, remote.Command{Label: "create " + dir, Script: `mkdir -p -m 0700 "$1"`, Args: []string{dir}}); err != nil {
+		return engine.OnHost(h.Name, err)
+	}
+	for _, name := range []string{file, file + ".json"} { // without its manifest, an incomplete upload is not listed
+		if err := upload(ctx, h, name, path.Join(dir, filepath.Base(name))); err != nil {
+			return engine.OnHost(h.Name, err)
+		}
+	}
+	_, err := h.Remote.Run(ctx, remote.Command{
+		Label: "delete the earlier snapshot", Args: []string{dir, filepath.Base(file)},
+		Script: `for f in "$1"/*.db*; do case ${f##*/} in "$2" | "$2.json") ;; *) rm -f -- "$f" ;; esac; done`,
+	})
+	return err
+}
+
+func upload(ctx context.Context, h *engine.Host, file, to string) error {
+	content, err := os.Open(file)
+	if err != nil {
+		return err
+	}
+	defer content.Close()
+	sum := sha256.New()
+	size, err := io.Copy(sum, content)
+	if err != nil {
+		return err
+	}
+	target := remote.File{Path: to, Mode: 0o600, Owner: "root", Group: "root"}
+	return h.Remote.WriteFrom(ctx, target, hex.EncodeToString(sum.Sum(nil)), io.NewSectionReader(content, 0, size))
+}
+
+// checkRoom applies the limits of the scheduled snapshots to one beside the data of a member.
+func checkRoom(ctx context.Context, h *engine.Host, size int64, encrypts bool) error {
+	result, err := h.Remote.Run(ctx, remote.Command{
+		Label: "read the free space", Functions: diskroom.KubeletFunctions, Args: []string{h.Want.Member.DataDir},
+		Script: `df -Pk "$1" || exit` + "\n" + diskroom.EvictionScript + "exit 0",
+	})
+	if err != nil {
+		return engine.OnHost(h.Name, err)
+	}
+	disk, _ := diskroom.ParseDisk(result.Stdout) // an unknown one has no room
+	room := diskroom.Room{Free: disk.Free, Floor: disk.Floor(diskroom.EvictsBelow(result.Stdout, disk)), Reserve: disk.Reserve(), Encrypted: encrypts}
+	if room.Fitting(size, 0) == 0 {
+		return fmt.Errorf("%s has only %s free", h.Name, humanize.IBytes(uint64(disk.Free)))
+	}
+	return nil
 }
 
 // SaveOnHost is Save for a snapshot that stays on a host, for a restore. Its Path has the form HOST:PATH.

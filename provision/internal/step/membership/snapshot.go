@@ -47,16 +47,22 @@ func (c *Cluster) SaveBefore(ctx context.Context) error {
 	return err
 }
 
-// SaveFirst is SaveBefore for the first step of an operation that disturbs a member.
+// SaveFirst is SaveBefore for the first step of an operation that disturbs a member. A host keeps such a snapshot, too.
 func (c *Cluster) SaveFirst(ctx context.Context) error {
-	if c.saved = c.saved || c.saveNearby(ctx); c.saved {
+	if !c.saved && len(c.Replaced) > 0 { // a repair does not wait for a large download
+		c.saved, _ = c.keepOnHost(ctx, largeDownload) // a failure is tried again below
+	}
+	if c.saved {
 		return nil
 	}
 	if err := c.SaveBefore(ctx); err != nil {
 		return fmt.Errorf("save a snapshot before the members are changed: %w", err)
 	}
 	c.saved = true
-	return nil
+	if _, err := c.keepOnHost(ctx, 0); err != nil && ctx.Err() == nil {
+		c.warnOfOnlyCopy(err)
+	}
+	return ctx.Err()
 }
 
 // Save saves a snapshot of the cluster on the workstation. It asks the members whose host is

@@ -98,19 +98,19 @@ func TestTraffic(t *testing.T) {
 	}
 	l.useLargePrograms()
 	l.mustApply()
-	check("first apply", 88, 16, 6000, 150)
+	check("first apply", 91, 16, 6000, 150)
 	l.mustApply()
-	check("apply without changes", 22, 17, 131, 193)
+	check("apply without changes", 25, 17, 135, 193)
 	l.status()
 	check("status", 16, 23, 116, 141)
 	l.useLargePrograms()
 	l.mustApply()
-	check("upgrade", 55, 29, 6000, 255)
+	check("upgrade", 60, 29, 6000, 255)
 	l.putLargeValues()
 	saved := l.saveSnapshot()
 	check("backup", 3, 5, 30, 100)
 	l.mustRestore(saved, agree)
-	check("restore", 105, 40, 265, 350)
+	check("restore", 120, 40, 335, 350)
 	if got := polls.bySFTP.Load(); got != 5 {
 		t.Errorf("SFTP has carried %d files, want two binaries twice and one snapshot", got)
 	}

@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -101,7 +102,7 @@ func (l *lab) tree(h *simulated.Host) map[string]string {
 			if err != nil {
 				return err
 			}
-			sum := sha256.Sum256(content)
+			sum := sha256.Sum256(tokenSuffix.ReplaceAll(content, nil)) // it is chosen after the plan
 			text += " " + hex.EncodeToString(sum[:])
 		}
 		found[name] = text
@@ -115,6 +116,8 @@ func (l *lab) tree(h *simulated.Host) map[string]string {
 	}
 	return found
 }
+
+var tokenSuffix = regexp.MustCompile(`\+[0-9a-f]{16}\b`)
 
 // changed are the paths that differ between two trees, with what is there now.
 func changed(before, after map[string]string) map[string]string {
@@ -153,7 +156,8 @@ func (l *lab) mustListExactly(p *plan.Plan, h *simulated.Host, made map[string]s
 		if hasAccount && (path == "/etc/passwd" || path == "/etc/group") || slices.ContainsFunc(p.Of(h.Name()), isParent) {
 			continue
 		}
-		if path == "/etc/muster/operations.jsonl" && !p.Empty() { // the record of the run itself
+		isOfRun := path == "/etc/muster/operations.jsonl" || strings.HasPrefix(path, "/var/lib/muster.before-repair")
+		if isOfRun && !p.Empty() || path == "/etc/muster/last-seen.json" { // the record of the run, its snapshot, and the revision
 			continue
 		}
 		c, ok := listed[path]

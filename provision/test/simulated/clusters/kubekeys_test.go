@@ -17,6 +17,7 @@ import (
 
 	"muster/pki"
 	"muster/provision"
+	"muster/provision/hint"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/desired"
 	"muster/provision/internal/workstation/kubekeys"
@@ -265,9 +266,8 @@ func TestKeysOfKubernetesAreEncryptedLikeTheCAKey(t *testing.T) {
 	a.statusSays("")
 
 	a.encrypt("new")
-	a.mustApply()
-	if warnings := fmt.Sprint(a.events.texts(engine.Warning)); !strings.Contains(warnings, "were not saved") {
-		t.Errorf("without the identity, apply warns of %s", warnings)
+	if _, err := a.apply(); err == nil || !strings.Contains(err.Error(), "were not saved") || hint.Of(err) == "" {
+		t.Errorf("without the identity, apply returns %v with the hint %q", err, hint.Of(err))
 	}
 	a.opts.CAKeys.IdentityFile = filepath.Join(a.dir, "identity")
 	a.must(os.WriteFile(a.opts.CAKeys.IdentityFile, []byte(identity.String()), 0o600))

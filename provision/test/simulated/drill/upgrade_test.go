@@ -19,10 +19,15 @@ func TestUpgrade(t *testing.T) {
 		t.Skip("it needs -drill.released; run make test-upgrade")
 	}
 	released, present := preparePrograms(t, *releasedFlag), preparePrograms(t, *programsFlag)
-	e := newEpisode(t, plan{members: 3, continuous: true, snapshot: true, busy: true}, released)
+	t.Run("created by the last release", func(t *testing.T) { changeReleases(t, released, present, released, present, released) })
+	t.Run("created by the present release", func(t *testing.T) { changeReleases(t, present, released, present) })
+}
+
+func changeReleases(t *testing.T, first programs, later ...programs) {
+	e := newEpisode(t, plan{members: 3, continuous: true, snapshot: true, busy: true}, first)
 	defer e.report()
 	e.install()
-	for _, next := range []programs{present, released, present, released} {
+	for _, next := range later {
 		e.programs = next
 		before := e.model.required()
 		if r := e.command("apply"); r.code != 0 {
