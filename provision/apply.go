@@ -198,7 +198,7 @@ func apply(ctx context.Context, cluster *inventory.Cluster, o Options, replaces 
 	o = o.withDefaults()
 	for {
 		report, made, err := applyPlan(ctx, cluster, o, replaces)
-		changes += made
+		changes, o.NewCluster = changes+made, false // a further plan is for the cluster that this one has created
 		if errors.Is(err, errServerChanged) {
 			o.Approved = "" // the approved plan is done, apart from what a restore does not do
 			report, made, err = applyPlan(ctx, cluster, o, replaces)

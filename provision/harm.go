@@ -29,16 +29,45 @@ type Harm struct {
 	Code string
 	// Cause says what would happen, and Instead is the safe way.
 	Cause, Instead string
+	// Flag accepts the harm on the command line, such as "--accept-risk newer-data".
+	Flag string
 }
 
-// accepting connects an operation with Options.Accept.
+// Harms are those that an operation knows of, before it asks anything.
+type Harms struct {
+	Cluster string
+	Known   []Harm
+	// Complete says that the operation has no further harm, unless a later step finds one with a code of Possible.
+	Complete bool
+	Possible []string
+}
+
+// accepting connects an operation with Options.Accept and Options.Review.
 func (o Options) accepting(s *converge.State, err error) (*converge.State, error) {
-	if err == nil && o.Accept != nil {
-		s.Accept = func(ctx context.Context, r *diagnosis.Refusal) (bool, error) {
-			return o.Accept(ctx, Harm{Kind: HarmKind(r.Harm), Cluster: s.Cluster.Name, Code: string(r.Reason), Cause: r.Cause, Instead: r.Fix})
-		}
+	if err != nil {
+		return s, err
 	}
-	return s, err
+	name := s.Cluster.Name
+	harmOf := func(r *diagnosis.Refusal) Harm {
+		return Harm{Kind: HarmKind(r.Harm), Cluster: name, Code: string(r.Reason), Cause: r.Cause, Instead: r.Fix, Flag: r.Flag(name)}
+	}
+	if o.Accept != nil {
+		s.Accept = func(ctx context.Context, r *diagnosis.Refusal) (bool, error) { return o.Accept(ctx, harmOf(r)) }
+	}
+	if o.Review == nil {
+		return s, nil
+	}
+	s.Review = func(known []*diagnosis.Refusal, complete bool, possible []diagnosis.Reason) error {
+		all := Harms{Cluster: name, Complete: complete}
+		for _, r := range known {
+			all.Known = append(all.Known, harmOf(r))
+		}
+		for _, reason := range possible {
+			all.Possible = append(all.Possible, string(reason))
+		}
+		return o.Review(all)
+	}
+	return s, nil
 }
 
 // TakeDown describes a command that stops or restarts the members of some hosts at once.

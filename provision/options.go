@@ -73,6 +73,9 @@ type Options struct {
 	NewKubernetes bool
 	// EtcdPrefix is as in UsageOptions, for the findings about the quota.
 	EtcdPrefix string
+	// Review is given the harms before Accept or a confirmation is asked, so that one question can cover them all.
+	// Its error ends the operation. It may be nil.
+	Review func(Harms) error
 	// Show is given the plan that is carried out; nil for nobody.
 	Show func(*plan.Plan)
 	// Fleet is shared with the operations on other clusters; nil for an

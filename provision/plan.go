@@ -35,7 +35,13 @@ func planSteps(o Options, s *converge.State) []engine.Step {
 	return []engine.Step{
 		engine.Once("survey", func(ctx context.Context) error {
 			s.Members.Former = nil
-			if seen = findCauses(ctx, s); !o.NewCluster && len(s.Replaces) == 0 && seen.Original != nil && seen.Original.Moves {
+			seen = findCauses(ctx, s)
+			moves := len(s.Replaces) == 0 && seen.Original != nil && seen.Original.Moves
+			if o.NewCluster && (moves || wasVerified(s, seen)) {
+				return engine.Local(hint.Add(fmt.Errorf("%w: cluster %s exists", ErrNotNew, s.Cluster.Name),
+					"omit the flag, which would later let an empty cluster take the place of this one"))
+			}
+			if moves {
 				return surveyMove(ctx, s, seen)
 			}
 			if err := refuseOtherCluster(s); err != nil {
@@ -59,8 +65,8 @@ func planSteps(o Options, s *converge.State) []engine.Step {
 				return engine.Errors{{Step: "preflight", Err: withFindingFix(s, err)}}
 			}
 			if err == nil {
-				s.Plan.Overview = overview(ctx, s, installed)
-				reportRetention(ctx, s, o)
+				err = foreseeRetention(ctx, s, o)
+				s.Plan.Overview, s.Plan.Risks = overview(ctx, s, installed), s.Risks()
 			}
 			return err
 		}),
@@ -191,6 +197,19 @@ func checkMoving(s *converge.State, seen *collector.Result, l planning.Listed) e
 
 // ErrExisted is wrapped when Apply would create an empty cluster in the place of one that existed.
 var ErrExisted = errors.New("apply would create an empty cluster")
+
+// ErrNotNew is wrapped if Options.NewCluster is set for a cluster that exists.
+var ErrNotNew = errors.New("--new-cluster is only for the first apply")
+
+// wasVerified reports whether a first apply has come to its end. Until then it may be repeated with the same flags.
+func wasVerified(s *converge.State, seen *collector.Result) bool {
+	return slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool {
+		id := h.Facts.Record.ClusterID
+		return id != "" && (id == seen.Ledger.ClusterID || !slices.ContainsFunc(s.Hosts, lacksIDs))
+	})
+}
+
+func lacksIDs(h *engine.Host) bool { return h.Facts.Record.ClusterID == "" }
 
 // neverInstalled reports whether no host has, or is known to have had, a member.
 func neverInstalled(s *converge.State) bool {

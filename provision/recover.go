@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -114,7 +115,7 @@ func saveCopy(ctx context.Context, o Options, how RecoverOptions, r *recovery.Re
 			if err := r.FindPrograms(ctx); err != nil {
 				return err
 			}
-			return permitOtherServer(ctx, r.State)
+			return cmp.Or(foreseeOtherServer(ctx, r.State), foreseeRetention(ctx, r.State, o))
 		}),
 		engine.EachHost("inspect", r.Inspect),
 		engine.Once("confirm", r.Choose(how.Confirm)),

@@ -71,7 +71,7 @@ func resetSteps(o ResetOptions, last *lastSave) []engine.Step {
 			return errors.Join(r.AskMembers(ctx), spareAPIServers(ctx, r))
 		}),
 		engine.Once("look", r.Look),
-		engine.Once("permit", r.PermitReset),
+		engine.Once("permit", last.announce),
 		engine.Once("confirm", r.Confirm(o.Confirm)),
 	)
 	if o.Data {
@@ -185,7 +185,7 @@ func Remove(ctx context.Context, cluster *inventory.Cluster, o Options, host str
 		engine.Once("look", r.Look),
 		engine.Once("survey", r.AskMembers),
 		engine.Once("check", r.CheckLeaving(host)),
-		engine.Once("permit", r.PermitRemove),
+		engine.Once("permit", r.AnnounceRemove),
 		engine.Once("confirm", r.Confirm(reset.Confirm)),
 		engine.Once("leave", noting(s, &kubernetes, r.Leave(host))),
 		engine.EachHost("backups/remove", removal.RemoveBackup),

@@ -38,6 +38,40 @@ type lastSave struct {
 	file string
 }
 
+// announce shows all harms of a reset. Only the attempt shows for certain whether a snapshot can be saved.
+func (l *lastSave) announce(context.Context) error {
+	if err := l.ForeseeReset(); err != nil {
+		return err
+	}
+	if !l.Data || l.savedEarlier() != "" || !l.MayHaveOnlyCopy() {
+		return l.announceRest()
+	}
+	var size int64
+	for _, view := range l.Roster.Views {
+		size = max(size, view.DBSize)
+	}
+	if err := scratch.CheckSpace(l.Members.BackupDir(beforeReset), size); err != nil {
+		if err := l.Foresee(unsaved(err)); err != nil {
+			return err
+		}
+	}
+	return l.Announce(diagnosis.OnlyCopy)
+}
+
+// announceRest lets an interrupted reset keep the flags of its first run.
+func (l *lastSave) announceRest() error {
+	isResumed := slices.ContainsFunc(l.Hosts, func(h *engine.Host) bool { return h.Facts.Record.ClusterID != "" && !h.Facts.Unit.Loaded })
+	if isResumed {
+		return l.Preview()
+	}
+	return l.Announce()
+}
+
+func unsaved(cause error) error {
+	text := "no snapshot can be saved: " + strings.ReplaceAll(cause.Error(), "\n", "; ")
+	return diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Erase, Unsaved: text, Instead: hint.Of(cause)}, diagnosis.Observation{})
+}
+
 func (l *lastSave) run(ctx context.Context) error {
 	if l.file = l.savedEarlier(); l.file != "" || !l.MayHaveOnlyCopy() {
 		return nil
@@ -45,10 +79,10 @@ func (l *lastSave) run(ctx context.Context) error {
 	defer l.tools.TidyAll(ctx, l.Run)
 	err := l.save(ctx)
 	if err != nil && ctx.Err() == nil {
-		cause := "no snapshot can be saved: " + strings.ReplaceAll(err.Error(), "\n", "; ")
 		l.file = "" // a snapshot that was saved before the failure may lack writes, so it is no way back with all of them
-		erase := diagnosis.Operation{Action: diagnosis.Erase, Unsaved: cause, Instead: hint.Of(err)}
-		err = l.Permit(ctx, diagnosis.Allow(erase, diagnosis.Observation{}))
+		err = l.Permit(ctx, unsaved(err))
+	} else if err == nil {
+		err = l.Announce() // an acceptance that this run has not needed must not stay in a script
 	}
 	if err != nil {
 		l.resume(ctx)

@@ -95,7 +95,7 @@ func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *C
 			if s.Recovers || !s.Begins() { // the operator has agreed before the members stopped
 				return nil
 			}
-			return permitOtherServer(ctx, s.State)
+			return cmp.Or(foreseeOtherServer(ctx, s.State), foreseeRetention(ctx, s.State, o))
 		}),
 		engine.Once("confirm", s.Confirm(how.Confirm)),
 		engine.Once("certificates", noting(s.State, &kubernetes, s.MakeCertificates)),
@@ -130,12 +130,12 @@ func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *C
 	return append(append(steps, backupSteps(s.State)...), engine.EachHost("tidy", s.Tidy))
 }
 
-// permitOtherServer keeps an old checkout from changing the server of hosts with data, in passing.
-func permitOtherServer(ctx context.Context, s *converge.State) error {
+// foreseeOtherServer keeps an old checkout from changing the server of hosts with data, in passing.
+func foreseeOtherServer(ctx context.Context, s *converge.State) error {
 	if err := s.FindServerChange(ctx); err != nil {
 		return err
 	}
-	return s.PermitServerChange(ctx)
+	return s.ForeseeServerChange()
 }
 
 // dropCachesStep restarts the control plane. A component that fails must not leave the restore unfinished.

@@ -50,6 +50,7 @@ type app struct {
 	sudo     *remote.Sudo
 	sudoOnce sync.Once
 	masters  remote.Masters
+	risks    risks
 	// restoreOwners are the results of fileowner.Keep.
 	restoreOwners []func() error
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/dustin/go-humanize/english"
@@ -16,6 +17,7 @@ import (
 	"muster/cmd/muster/internal/ui/question"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
+	"muster/provision/hint"
 	"muster/provision/inventory"
 	"muster/provision/plan"
 	"muster/provision/remote"
@@ -77,16 +79,12 @@ that fails does not stop the others.`,
 	cmd.Flags().BoolVar(&flags.newCluster, "new-cluster", false, newClusterUsage)
 	cmd.Flags().BoolVar(&flags.downgrade, "allow-downgrade", false, downgradeUsage)
 	flags.addAllowProblems(cmd)
-	flags.addLose(cmd.Flags(), dropV2Usage)
+	flags.addLose(cmd.Flags(), nothingMore)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print the plan and change nothing, as muster plan does; the exit code is 0 also if there are changes")
 	return cmd
 }
 
 const newClusterUsage = "create an empty cluster on hosts without data, although this cluster existed before, or may have"
-
-const planOutageUsage = "an outage that can be avoided: a change of the server, or a restart that stops Kubernetes or locks out a client"
-
-const dropV2Usage = "that a change of the server leaves the keys of the v2 API behind"
 
 const downgradeUsage = "go back from a release that is newer than this muster"
 
@@ -97,7 +95,8 @@ func (f *operationFlags) forApply(cmd *cobra.Command) {
 	set.IntVar(&f.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
 	f.timeout.addTo(set)
 	set.BoolVarP(&f.yes, "yes", "y", false, "skip the confirmation")
-	f.addOutage(set, planOutageUsage)
+	f.addOutage(set, "that all members stop for a change of the server")
+	f.addRisks(set)
 	set.StringVar(&f.approved, "plan", "", "apply only the plan with this fingerprint, which muster plan prints, and skip the confirmation")
 }
 
@@ -113,6 +112,8 @@ func (a *app) applyAll(ctx context.Context, flags operationFlags) error {
 	switch {
 	case err != nil:
 		return err
+	case len(clusters) > 1 && len(flags.risks) > 0:
+		return usage.Error(fmt.Errorf("--%s is for one cluster, but the inventory has %d", riskFlag, len(clusters)), "select that cluster with --cluster")
 	case len(clusters) > 1:
 		a.briefProgress = true
 		return a.applyFleet(ctx, flags, clusters)
@@ -155,7 +156,11 @@ func (a *app) apply(ctx context.Context, flags operationFlags, cluster *inventor
 	if changed, failed := keys.afterRun(ctx, err); failed != nil {
 		return failed
 	} else if changed != nil {
+		flags.newCluster = flags.newCluster && err != nil
 		return a.apply(ctx, flags, changed, replaced)
+	}
+	if errors.Is(err, provision.ErrNotNew) {
+		err = usage.Error(err, hint.Of(err))
 	}
 	if err != nil && len(replaced) > 0 {
 		err = cmp.Or(a.notInstalled(ctx, cluster), err)
@@ -212,8 +217,9 @@ func newPlanEvent(p *plan.Plan) planEvent {
 // confirmPlan shows the plan and asks for confirmation.
 func (a *app) confirmPlan(ctx context.Context, cluster *inventory.Cluster, p *plan.Plan, replaced []string) (bool, error) {
 	if p.Overview.Harmful { // the question about that harm follows, and stands for this one
-		if a.canPrompt() {
-			a.writePlan(a.err, a.err, cluster, p)
+		if changes := *p; a.canPrompt() {
+			changes.Risks = slices.DeleteFunc(slices.Clone(p.Risks), func(r plan.Risk) bool { return r.Flag != "--yes" }) // it lists the others
+			a.writePlan(a.err, a.err, cluster, &changes)
 		}
 		return true, nil
 	}

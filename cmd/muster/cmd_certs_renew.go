@@ -46,6 +46,7 @@ warns when one is due, with the command that writes it again.`,
 	certsFlags(cmd, &flags)
 	quietFlag(cmd, &flags)
 	flags.addAllowProblems(cmd)
+	flags.addRisks(cmd.Flags())
 	cmd.Flags().BoolVar(&which.All, "all", false, "renew every certificate")
 	cmd.Flags().StringVar(&which.Host, "host", "", "renew only the certificates of this host")
 	lifetimeVar(cmd.Flags(), &which.Within, "within", "renew certificates that expire within this time, for example 60d")
@@ -86,9 +87,9 @@ func (c certs) renewOne(ctx context.Context, cluster *inventory.Cluster, flags o
 	if err != nil {
 		return c.explain(err)
 	}
-	var remaining error
+	remaining := c.risks.checkAtEnd(flags)
 	if !flags.problemsOK {
-		remaining = remainingError(len(report.Remaining))
+		remaining = cmp.Or(remainingError(len(report.Remaining)), remaining)
 	}
 	if job, quiet := r.(*jobReporter); quiet {
 		return cmp.Or(remaining, job.result())

@@ -69,7 +69,8 @@ The old CA key is not needed: use rotate-ca also if it is lost.`,
 	cmd.Flags().StringSliceVar(&prepared, "prepared", nil,
 		"`names` of clients, and of machines whose kube-apiserver muster cannot verify, that you have prepared for the next phase")
 	cmd.Flags().BoolVarP(&flags.yes, "yes", "y", false, "skip the confirmations before the phases")
-	flags.addOutage(cmd.Flags(), "that clients with outdated files are locked out")
+	flags.addOutage(cmd.Flags(), nothingMore)
+	flags.addRisks(cmd.Flags())
 	return cmd
 }
 
@@ -98,10 +99,13 @@ func (c certs) rotate(ctx context.Context, flags operationFlags, until string, p
 	r.options = c.options(ctx, flags, nil) // shared, to ask for a passphrase only once
 	r.options.Prepared = hostname.OfEach(prepared, clusters...)
 	r.options.AskKubernetes = c.output == outputText
-	if flags.agreed() {
-		return r.runTo(ctx, last)
+	if !flags.agreed() {
+		return r.runAsking(ctx, last)
 	}
-	return r.runAsking(ctx, last)
+	if err := r.runTo(ctx, last); err != nil {
+		return err
+	}
+	return c.risks.checkAtEnd(flags)
 }
 
 // rotation is one run of rotate-ca.

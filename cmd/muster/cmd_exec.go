@@ -79,6 +79,7 @@ Clusters of one file with the same pki.dir are taken together.`,
 	f.Var(newDuration(&exec.returnTimeout, provision.DefaultReturnTimeout), "timeout", "with --rolling, how long to wait for a host after the command has ended there")
 	f.BoolVarP(&flags.yes, "yes", "y", false, "accept a pause that cannot be avoided, as with one member or one kube-apiserver")
 	flags.addOutage(f, "that writes or the Kubernetes API fail while the hosts are away")
+	flags.addRisks(f)
 	f.IntVar(&flags.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
 	return cmd
 }
@@ -155,6 +156,9 @@ func (a *app) exec(ctx context.Context, flags operationFlags, exec execFlags, ho
 func (a *app) guardQuorum(ctx context.Context, flags operationFlags, exec execFlags, cluster *inventory.Cluster, hosts []string) error {
 	if err := flags.checkNames(cluster); err != nil {
 		return err
+	}
+	if len(flags.risks) > 0 {
+		return usage.Error(fmt.Errorf("exec has a risk for --%s only with --rolling", riskFlag), "omit the flag")
 	}
 	effect := question.EffectOf(cluster, exec.Command)
 	if !effect.Member {

@@ -108,7 +108,7 @@ func (a *app) execRolling(ctx context.Context, flags operationFlags, exec execFl
 	case errors.Is(err, errNoTerminal):
 		return usage.Error(errors.Unwrap(err), "run it on a terminal, or pass --yes")
 	case err == nil:
-		return errors.Join(copied.problem(), a.print.Document(results, nil))
+		return errors.Join(copied.problem(), a.print.Document(results, nil), a.risks.checkAtEnd(flags))
 	case len(results) > 0:
 		err = errors.Join(err, a.print.Document(results, nil))
 	}
@@ -152,13 +152,13 @@ func remainingCommand(flags operationFlags, exec execFlags, hosts []string) stri
 	for _, flag := range []struct {
 		name string
 		set  bool
-	}{{"--as-login", exec.AsLogin}, {"--stdin", exec.stdin}, {"--yes", flags.yes}, {"--timeout=" + exec.returnTimeout.String(), exec.returnTimeout != provision.DefaultReturnTimeout}} {
+	}{{"--as-login", exec.AsLogin}, {"--stdin", exec.stdin}, {"--yes", flags.yes || len(flags.outage) > 0}, {"--timeout=" + exec.returnTimeout.String(), exec.returnTimeout != provision.DefaultReturnTimeout}} {
 		if flag.set {
 			words = append(words, flag.name)
 		}
 	}
-	for _, cluster := range flags.outage {
-		words = append(words, "--"+outageFlag, cluster)
+	if len(flags.risks) > 0 {
+		words = append(words, "--"+riskFlag, strings.Join(flags.risks, ","))
 	}
 	return shellword.Join(append(append(append(words, hosts...), "--"), exec.Command...)...)
 }

@@ -51,7 +51,7 @@ exit codes: 0 nothing to do, 2 changes to make, 1 the plan failed or leaves out 
 	f.IntVar(&flags.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to read in parallel")
 	f.BoolVar(&flags.newCluster, "new-cluster", false, newClusterUsage)
 	flags.addOutage(f, "a change of the server, which plan refuses otherwise")
-	flags.addLose(f, dropV2Usage)
+	flags.addLose(f, nothingMore)
 	f.BoolVar(&flags.downgrade, "allow-downgrade", false, downgradeUsage)
 	return cmd
 }
@@ -83,7 +83,7 @@ func (a *app) plan(ctx context.Context, flags operationFlags) error {
 		}
 		fmt.Fprintf(w, "cluster %s: %s\n", p.Cluster, summary)
 		if !p.Empty() {
-			same := inventoryFlags(cluster, len(a.selected) > 0) + flags.planFlags()
+			same := inventoryFlags(cluster, len(a.selected) > 0) + flags.planFlags(p)
 			fmt.Fprintf(w, "to apply exactly this plan: muster apply %s --plan %s\n", same, p.Fingerprint())
 		}
 	})

@@ -9,12 +9,14 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/jedib0t/go-pretty/v6/text"
 
+	"muster/cmd/muster/internal/ui/question"
 	"muster/provision/inventory"
 	"muster/provision/plan"
 )
 
 // writePlan writes a plan to w, which stands for a stream. Only a terminal gets the short form.
 func (a *app) writePlan(w, stream io.Writer, c *inventory.Cluster, p *plan.Plan) {
+	defer fmt.Fprint(w, a.advice.Complete(question.RisksText(p.Risks)))
 	if !a.brief(stream) {
 		_ = p.WriteText(w, a.colorsOn(stream))
 		if p.Overview.Server != "" {

@@ -53,6 +53,7 @@ The lost machines must stay off afterwards: recover lists them, and the new endp
 	f.StringVar(&from, "from", "", "host whose data is used (default the most complete)")
 	flags.addLose(f, "that its newest writes may be lost")
 	flags.addOutage(f, otherServerUsage)
+	flags.addRisks(f)
 	f.BoolVar(&makesCopy, "copy", false, "on cloned machines, "+copyUsage)
 	f.Int64Var(&bump, "bump-revision", defaultBump,
 		"number to add to the revision of the copy; without the flag, the default is added to the highest known revision")
@@ -81,7 +82,7 @@ func (a *app) recover(ctx context.Context, flags operationFlags, how provision.R
 		if err := a.print.Notice(map[string]any{"time": time.Now(), "kind": "found", "found": find}, nil); err != nil {
 			return false, err
 		}
-		return d.ask(ctx, question.Recover(cluster, find), flags.consentToLose(cluster, ""))
+		return d.askWithRisks(ctx, flags, cluster.Name, question.Recover(cluster, find), flags.consentToLose(cluster, ""))
 	}
 	o := a.options(ctx, flags, d)
 	o.AskKubernetes = a.output == outputText

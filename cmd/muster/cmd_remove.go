@@ -41,7 +41,8 @@ host again as a new member.`,
 	f := cmd.Flags()
 	f.BoolVar(&data, "data", false, "also delete the data of the member, and its scheduled snapshots")
 	f.BoolVarP(&flags.yes, "yes", "y", false, "skip the confirmation")
-	flags.addLose(f, "that --data deletes writes which only this member has")
+	flags.addLose(f, nothingMore)
+	flags.addRisks(f)
 	f.IntVar(&flags.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
 	return cmd
 }
@@ -69,7 +70,7 @@ func (a *app) remove(ctx context.Context, flags operationFlags, host string, dat
 		Review: func(o provision.Outlook) (bool, error) {
 			answer := flags.consent()
 			answer.given = answer.given || len(o.Removal) == 0 && !a.canPrompt() // scripts need no --yes for an empty host
-			return d.ask(ctx, a.withFiles(question.Remove(cluster, host, o, data), o), answer)
+			return d.askWithRisks(ctx, flags, cluster.Name, a.withFiles(question.Remove(cluster, host, o, data), o), answer)
 		},
 	})
 	if err := d.end(err); err != nil {

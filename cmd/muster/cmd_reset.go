@@ -43,8 +43,9 @@ The CA and the certificates on this workstation are always kept.`,
 	f := cmd.Flags()
 	f.BoolVar(&data, "data", false, "also delete the data of the members")
 	f.BoolVarP(&flags.yes, "yes", "y", false, "skip the confirmation")
-	flags.addLose(f, "that its data is deleted although no snapshot can be saved")
-	flags.addOutage(f, "that its members on other hosts lose their quorum")
+	flags.addLose(f, nothingMore)
+	flags.addOutage(f, nothingMore)
+	flags.addRisks(f)
 	f.IntVar(&flags.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
 	return cmd
 }
@@ -70,7 +71,7 @@ func (a *app) reset(ctx context.Context, flags operationFlags, data bool) error 
 		Elsewhere: func() { elsewhere = true },
 		Review: func(o provision.Outlook) (bool, error) {
 			isCopy = o.Copy
-			return d.ask(ctx, a.withFiles(question.Reset(cluster, o, data), o), flags.consent())
+			return d.askWithRisks(ctx, flags, cluster.Name, a.withFiles(question.Reset(cluster, o, data), o), flags.consent())
 		},
 		Saved: func(file string) { saved = file },
 	})

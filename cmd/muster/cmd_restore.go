@@ -74,8 +74,8 @@ restore --abort gives it up instead: the old cluster comes back with all its wri
 
 On other hosts than those of the cluster, restore makes a copy if it sees the original
 serve. Otherwise it asks "copy, or replacement?"; scripts pass --copy, or
---yes-lose-writes CLUSTER for a replacement. It also asks before it passes over a
-newer backup, and before it gives hosts with data another server (--yes-outage CLUSTER).
+--yes-lose-writes CLUSTER for a replacement. The question also lists every other risk,
+such as a newer backup (--accept-risk CODE) or another server (--yes-outage CLUSTER).
 
 Kubernetes: restore restarts the kube-apiservers, controller managers and schedulers
 on the controllers of a stacked cluster, and on the machines in kubernetes.apiservers.
@@ -116,6 +116,7 @@ deleted key.`,
 			if wanted {
 				return a.restorePart(cmd.Context(), flags, source, part)
 			}
+			flags.yes = part.yes
 			how := provision.RestoreOptions{BumpRevision: bump, AboveKnown: !cmd.Flags().Changed("bump-revision"), NewCA: newCA, Copy: makesCopy}
 			return a.restore(cmd.Context(), flags, source, how)
 		},
@@ -126,6 +127,7 @@ deleted key.`,
 	f.StringVar(&source.Identity, "identity", "", identityUsage)
 	flags.addLose(f, "that the writes since the snapshot are lost, and that new hosts replace it")
 	flags.addOutage(f, otherServerUsage)
+	flags.addRisks(f)
 	f.BoolVar(&makesCopy, "copy", false, copyUsage)
 	f.Int64Var(&bump, "bump-revision", defaultBump, "number to add to the revision of the snapshot; without the flag, the default is added to the highest known revision")
 	f.BoolVar(&abort, "abort", false, "give up an interrupted restore or recovery, and bring the old cluster back")
@@ -170,8 +172,11 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source backups.
 		if err := a.print.Notice(map[string]any{"time": time.Now(), "kind": "loss", "loss": loss}, nil); err != nil {
 			return false, err
 		}
-		return d.ask(ctx, question.Restore(cluster, loss, agoText(time.Since(loss.Source.Time)), defaultBump),
-			flags.consentToLose(cluster, loss.Instead))
+		answer := flags.consentToLose(cluster, loss.Instead)
+		if loss.Drill { // with the inventory of the original, the other flag would replace its data
+			answer = flags.consent()
+		}
+		return d.askWithRisks(ctx, flags, cluster.Name, question.Restore(cluster, loss, agoText(time.Since(loss.Source.Time)), defaultBump), answer)
 	}
 	if a.canPrompt() && len(flags.lose) == 0 {
 		how.AskCopy = func(cause string) (bool, error) { return d.askCopy(ctx, cluster, cause) }
@@ -267,7 +272,8 @@ func (f operationFlags) consentToLose(cluster *inventory.Cluster, instead string
 
 // askCopy asks what a restore on other hosts is. Any other answer ends the command.
 func (d *dialog) askCopy(ctx context.Context, cluster *inventory.Cluster, cause string) (isCopy bool, _ error) {
-	fmt.Fprint(d.app.err, question.CopyOrReplacement(cluster, cause).Text())
+	open := d.app.risks.open(cluster.Name)
+	fmt.Fprint(d.app.err, d.app.advice.Complete(question.CopyOrReplacement(cluster, cause).With(open).Text()))
 	typed, err := d.app.readLine(ctx, "Copy, or replacement? For a copy, type copy. Type the name of the cluster to replace it: ")
 	switch {
 	case err != nil:
@@ -275,6 +281,7 @@ func (d *dialog) askCopy(ctx context.Context, cluster *inventory.Cluster, cause 
 	case strings.EqualFold(typed, "copy"):
 		return true, nil
 	case typed == cluster.Name, strings.EqualFold(typed, "replacement"):
+		d.app.risks.answer(open)
 		return false, nil
 	}
 	return false, provision.ErrDeclined

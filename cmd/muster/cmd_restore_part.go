@@ -37,7 +37,7 @@ func (p *partFlags) addTo(f *pflag.FlagSet) {
 	f.StringArrayVar(&p.Prefixes, "prefix", nil, "restore only the keys with this prefix, while the cluster runs; can be repeated")
 	f.StringArrayVar(&p.Keys, "key", nil, "restore only this key, while the cluster runs; can be repeated")
 	f.BoolVar(&p.Overwrite, "overwrite", false, "partial restore: also reset the keys that have changed")
-	f.BoolVarP(&p.yes, "yes", "y", false, "partial restore: skip the confirmation")
+	f.BoolVarP(&p.yes, "yes", "y", false, "skip the confirmation of a partial restore, or of a repeated drill")
 	f.StringVar(&p.EtcdPrefix, "etcd-prefix", "", "partial restore: "+etcdPrefixUsage)
 	f.BoolVar(&p.Dependents, "dependents", false, "partial restore: also restore the objects that the selected ones own")
 	f.StringVar(&p.Unverified, "unverified", partial.Refuse, "partial restore: refuse, skip or write the keys that may harm the cluster")
@@ -60,7 +60,7 @@ func (p *partFlags) wanted(f *pflag.FlagSet) (bool, error) {
 		}
 		return false, nil
 	}
-	if flag := given(loseFlag, outageFlag, "copy", "bump-revision", "new-ca", "concurrency", "timeout", "allow-downgrade"); flag != "" {
+	if flag := given(loseFlag, outageFlag, riskFlag, "copy", "bump-revision", "new-ca", "concurrency", "timeout", "allow-downgrade"); flag != "" {
 		return false, usage.Error(fmt.Errorf("%s is for a restore of the whole cluster, and %s for a partial one", flag, selects),
 			"omit "+flag+"; a partial restore is confirmed with --yes")
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,7 +8,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"muster/cmd/muster/internal/inventories"
-	"muster/cmd/muster/internal/ui/question"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/inventory"
@@ -18,10 +16,12 @@ import (
 const (
 	outageFlag = "yes-outage"
 	loseFlag   = "yes-lose-writes"
+	riskFlag   = "accept-risk"
 )
 
-// harmFlags have the names of the clusters to which a command may do a harm. --yes accepts none.
-type harmFlags struct{ outage, lose []string }
+// harmFlags accept harms; --yes accepts none. outage and lose have the names of the clusters to which a command may do
+// the harm that it is for. risks have the codes of all others.
+type harmFlags struct{ outage, lose, risks []string }
 
 func (h *harmFlags) addOutage(set *pflag.FlagSet, what string) {
 	set.StringSliceVar(&h.outage, outageFlag, nil, "accept for this `cluster` "+what)
@@ -31,7 +31,14 @@ func (h *harmFlags) addLose(set *pflag.FlagSet, what string) {
 	set.StringSliceVar(&h.lose, loseFlag, nil, "accept for this `cluster` "+what)
 }
 
-func (h harmFlags) given() bool { return len(h.outage)+len(h.lose) > 0 }
+func (h *harmFlags) addRisks(set *pflag.FlagSet) {
+	set.StringSliceVar(&h.risks, riskFlag, nil, "accept the risks with these `codes`, which the refusal names; a code that the run does not have is an error")
+}
+
+// nothingMore is the usage of a flag for a harm that the command does not have.
+const nothingMore = "the confirmation, and no risk"
+
+func (h harmFlags) given() bool { return len(h.outage)+len(h.lose)+len(h.risks) > 0 }
 
 // checkNames keeps a command line that was written for one cluster from running on another.
 func (h harmFlags) checkNames(clusters ...*inventory.Cluster) error {
@@ -51,32 +58,13 @@ func (h harmFlags) checkNames(clusters ...*inventory.Cluster) error {
 func (f operationFlags) agreed() bool { return f.yes || f.given() }
 
 func (f operationFlags) accepts(h provision.Harm) bool {
-	switch h.Kind {
-	case provision.Outage:
-		return slices.Contains(f.outage, h.Cluster)
-	case provision.LostWrites:
-		return slices.Contains(f.lose, h.Cluster)
-	default:
-		return f.agreed()
+	switch flag, value, _ := strings.Cut(strings.TrimPrefix(h.Flag, "--"), " "); flag {
+	case outageFlag:
+		return slices.Contains(f.outage, value)
+	case loseFlag:
+		return slices.Contains(f.lose, value)
+	case riskFlag:
+		return slices.Contains(f.risks, value)
 	}
-}
-
-type asker func(context.Context, question.Form, consent) (bool, error)
-
-// accept returns provision.Options.Accept. Without a flag it asks on a terminal, unless ask is nil.
-func (a *app) accept(f operationFlags, ask asker) func(context.Context, provision.Harm) (bool, error) {
-	return func(ctx context.Context, h provision.Harm) (bool, error) {
-		a.question.Lock() // other clusters of a fleet may be asking
-		defer a.question.Unlock()
-		switch {
-		case f.accepts(h):
-			if a.output != outputJSON {
-				fmt.Fprintf(&quietWriter{mu: &a.screen, out: a.err}, "accepted: %s\n", h.Cause)
-			}
-			return true, nil
-		case ask == nil || !a.canPrompt():
-			return false, nil
-		}
-		return ask(ctx, question.Harm(h), consent{})
-	}
+	return f.agreed()
 }

@@ -35,6 +35,7 @@ const (
 	yesLose   = "--yes-lose-writes practice"
 	// yesPause is for a pause that cannot be avoided.
 	yesPause = "--yes"
+	accept   = "--accept-risk "
 )
 
 // harmless are the commands that change no host, or only in ways that harm nothing.
@@ -87,6 +88,15 @@ func saveOld(s *scene) {
 	s.put("precious")
 }
 
+func threeSnapshots(s *scene) {
+	for _, value := range []string{"a", "b", "precious"} {
+		s.put(value)
+		s.sh(0, "systemctl start musterd-backup.service")
+	}
+}
+
+func keepOne(s *scene) { s.set("backup", "{keep: 1}") }
+
 func oneAPIServer(s *scene) { s.apiServers(2) }
 
 // harms has each harm of each command that changes hosts.
@@ -100,30 +110,32 @@ func harms() map[string][]harm {
 				spared: runsEtcd(false), done: both(runsEtcd(true), intact)},
 			{name: "from etcd to musterd", hosts: 1, cause: both(etcd, installed(func(s *scene) { s.set("server", "") })),
 				flag: yesOutage, safe: "set server.binary back", spared: runsEtcd(true), done: both(runsEtcd(false), intact)},
-			{name: "keys of the v2 API", hosts: 1, args: yesOutage, flag: yesLose, safe: "move those keys",
+			{name: "keys of the v2 API", hosts: 1, args: yesOutage, flag: accept + "data-in-use", safe: "move those keys",
 				cause:  both(func(s *scene) { s.set("server", "{flags: {enable-v2: true}}") }, installed(etcd)),
 				spared: runsEtcd(false), done: runsEtcd(true)},
 			{name: "an unreadable ledger", hosts: 1, cause: (*scene).damageLedger, flag: "--yes --new-cluster", safe: "make it readable",
 				spared: hasFile(0, data, false), done: hasFile(0, data, true)},
 			{name: "the last member of a kube-apiserver", hosts: 3, cause: installed(oneAPIServer, changeFlag), args: "--allow-problems",
-				flag: yesOutage, safe: "--etcd-servers"},
+				flag: accept + "last-apiserver", safe: "--etcd-servers"},
 			{name: "a client with an expired certificate", hosts: 1, cause: installed((*scene).expiredClient, changeFlag),
-				flag: yesOutage, safe: "give it a new one"},
+				flag: accept + "client-lock-out", safe: "give it a new one"},
+			{name: "fewer scheduled snapshots", hosts: 1, cause: installed(threeSnapshots, keepOne), flag: accept + "backups-deleted",
+				safe: "set the retention"},
 			{name: "the restart of the only member", hosts: 1, cause: installed(changeFlag), flag: yesPause, done: intact},
 		},
 		"replace": {
-			{name: "a restart locks out a client", hosts: 3, args: "controller-2", flag: yesOutage, safe: "give it a new one",
+			{name: "a restart locks out a client", hosts: 3, args: "controller-2", flag: accept + "client-lock-out", safe: "give it a new one",
 				cause: installed((*scene).expiredClient, changeFlag, func(s *scene) { s.sh(2, "systemctl stop musterd && rm -r /var/lib/muster") })},
 		},
 		"remove": {
 			{name: "writes that only this member has", hosts: 3, cause: installed(split), args: "controller-2 --data",
-				flag: yesLose, safe: "omit --data", spared: hasFile(2, data, true), done: hasFile(2, data, false)},
+				flag: accept + "only-copy", safe: "omit --data", spared: hasFile(2, data, true), done: hasFile(2, data, false)},
 		},
 		"reset": {
-			{name: "the only copy", hosts: 1, args: "--data", flag: yesLose, safe: "nothing was deleted",
+			{name: "the only copy", hosts: 1, args: "--data", flag: accept + "only-copy", safe: "nothing was deleted",
 				cause:  installed(func(s *scene) { s.must(os.WriteFile(s.path("practice-backups/before-reset"), nil, 0o600)) }),
 				spared: intact, done: hasFile(0, data, false)},
-			{name: "the quorum of other hosts", hosts: 3, cause: installed(func(s *scene) { s.use(1, 3) }), flag: yesOutage,
+			{name: "the quorum of other hosts", hosts: 3, cause: installed(func(s *scene) { s.use(1, 3) }), flag: accept + "quorum-at-risk",
 				safe: "remove HOST", spared: intact, done: hasFile(1, "/usr/local/bin/musterd", false)},
 			{name: "a serving cluster", hosts: 1, cause: installed(), args: "--data", flag: yesPause, done: hasFile(0, data, false)},
 		},
@@ -131,9 +143,9 @@ func harms() map[string][]harm {
 			{name: "the writes since the snapshot", hosts: 1, cause: installed(saveOld), args: "old.db", flag: yesLose,
 				spared: intact, done: has("old")},
 			{name: "a newer snapshot", hosts: 1, cause: installed(saveOld, func(s *scene) { s.mustRun("backup") }, (*scene).loseData),
-				args: "old.db", flag: yesLose, safe: "run muster restore /", done: has("old")},
+				args: "old.db", flag: accept + "newer-data", safe: "run muster restore /", done: has("old")},
 			{name: "an unreadable ledger", hosts: 1, cause: installed(saveOld, (*scene).loseData, (*scene).damageLedger), args: "old.db",
-				flag: yesLose, safe: "make that readable", done: has("old")},
+				flag: accept + "evidence-missing", safe: "make that readable", done: has("old")},
 			{name: "an original that is out of sight", hosts: 2, args: "old.db", flag: yesLose, safe: "--copy", done: has("old"),
 				cause: both(func(s *scene) { s.use(0, 1) }, installed(saveOld, func(s *scene) { s.sh(0, "systemctl stop musterd"); s.use(1, 2) }))},
 			{name: "another server", hosts: 1, cause: installed(saveOld, etcd), args: "old.db " + yesLose, flag: yesOutage,
@@ -156,17 +168,17 @@ func harms() map[string][]harm {
 				cause:  both(func(s *scene) { s.use(0, 1) }, installed(func(s *scene) { s.apiServers(1, 2) })),
 				spared: hasFile(1, ran, false), done: hasFile(1, ran, true)},
 			{name: "rolling: the last member of a kube-apiserver", hosts: 3, cause: installed(oneAPIServer),
-				args: "--rolling controller-0 -- " + restart, flag: yesOutage, safe: "--etcd-servers",
+				args: "--rolling controller-0 -- " + restart, flag: accept + "last-apiserver", safe: "--etcd-servers",
 				spared: hasFile(0, ran, false), done: hasFile(0, ran, true)},
 			{name: "rolling: the only kube-apiserver", hosts: 3, cause: installed(oneAPIServer), args: "--rolling controller-2 -- " + restart,
 				flag: yesPause, spared: hasFile(2, ran, false), done: hasFile(2, ran, true)},
 			{name: "rolling: a client with an expired certificate", hosts: 3, cause: installed((*scene).expiredClient),
-				args: "--rolling controller-0 -- " + restart, flag: yesOutage, safe: "give it a new one", done: hasFile(0, ran, true)},
+				args: "--rolling controller-0 -- " + restart, flag: accept + "client-lock-out", safe: "give it a new one", done: hasFile(0, ran, true)},
 		},
 		"certs rotate-ca": {
-			{name: "an exported client", hosts: 1, flag: yesOutage, safe: "muster certs export --client patroni", before: `ca\.crt|\bCA\b|next`,
+			{name: "an exported client", hosts: 1, flag: accept + "client-lock-out", safe: "muster certs export --client patroni", before: `ca\.crt|\bCA\b|next`,
 				cause: installed(func(s *scene) { s.mustRun("certs", "export", "--client", "patroni", "patroni") })},
-			{name: "Prometheus", hosts: 1, flag: yesOutage, safe: "muster monitoring /", before: `ca\.crt|\bCA\b|next`,
+			{name: "Prometheus", hosts: 1, flag: accept + "client-lock-out", safe: "muster monitoring /", before: `ca\.crt|\bCA\b|next`,
 				cause: installed(func(s *scene) { s.mustRun("monitoring", "prometheus") })},
 			{name: "the restart of the only kube-apiserver", hosts: 3, cause: installed(oneAPIServer), args: "--until trust", flag: yesPause},
 		},
@@ -233,6 +245,14 @@ func TestHarms(t *testing.T) {
 			})
 		}
 	}
+	for _, p := range pairs() {
+		t.Run("pair: "+p.args+": "+p.name, func(t *testing.T) {
+			t.Parallel()
+			s := newScene(t, p.hosts)
+			p.cause(s)
+			p.try(s)
+		})
+	}
 }
 
 func (h harm) line(command, flags string) []string {
@@ -268,6 +288,9 @@ func (h harm) try(s *scene, command string) {
 	}
 	_, hint, _ := strings.Cut(last.text, "\nhint: ")
 	flag := strings.TrimPrefix(h.flag, "--yes ")
+	if _, list, isList := strings.Cut("\n"+last.text, "\nrisk "); isList {
+		hint = list
+	}
 	if safe := strings.Index(hint, h.safe); safe < 0 || !strings.Contains(hint[safe:], flag) {
 		s.t.Errorf("the hint does not name %q, and then %q:\n%s", h.safe, flag, last.text)
 	}

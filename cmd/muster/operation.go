@@ -21,6 +21,7 @@ import (
 	"muster/provision"
 	"muster/provision/hint"
 	"muster/provision/inventory"
+	"muster/provision/plan"
 	"muster/provision/remote"
 	"muster/templates/shellword"
 )
@@ -46,8 +47,8 @@ type operationFlags struct {
 // asks reports whether to ask for confirmation.
 func (f operationFlags) asks() bool { return !f.agreed() && f.approved == "" }
 
-// planFlags returns the flags of plan that apply needs to make the same plan.
-func (f operationFlags) planFlags() (text string) {
+// planFlags returns the flags of plan that apply needs to make the same plan, and those that accept its risks.
+func (f operationFlags) planFlags(p *plan.Plan) (text string) {
 	if f.binaryDir != "" {
 		text += " " + shellword.Join("--binary-dir", f.binaryDir)
 	}
@@ -57,11 +58,8 @@ func (f operationFlags) planFlags() (text string) {
 	if f.downgrade {
 		text += " --allow-downgrade"
 	}
-	if len(f.outage) > 0 {
-		text += " " + shellword.Join("--"+outageFlag, strings.Join(f.outage, ","))
-	}
-	if len(f.lose) > 0 {
-		text += " " + shellword.Join("--"+loseFlag, strings.Join(f.lose, ","))
+	if flags := acceptingFlags(p.Risks, ""); flags != "" {
+		text += " " + flags
 	}
 	return text
 }
@@ -125,6 +123,7 @@ func (a *app) options(ctx context.Context, f operationFlags, r reporter) provisi
 		Unattended:     f.quiet,
 		ByHand:         a.canPrompt(),
 		EtcdPrefix:     f.etcdPrefix,
+		Review:         a.risks.review(f),
 		Reporter:       a.reporter(r),
 		Log:            a.log,
 	}
@@ -276,6 +275,8 @@ type errorLine struct {
 	Details string    `json:"details"`
 	// Code names the kind of a refusal.
 	Code string `json:"code,omitempty"`
+	// Risks are all that the command has, if it has refused them together.
+	Risks []plan.Risk `json:"risks,omitempty"`
 	// Problems are those of an inventory.
 	Problems inventory.Problems `json:"problems,omitempty"`
 	// Findings are the problems that were found before any change.
@@ -283,7 +284,7 @@ type errorLine struct {
 }
 
 func newErrorLine(advice paste.Completer, cluster string, err error) errorLine {
-	line := errorLine{Time: time.Now(), Kind: "error", Cluster: cluster}
+	line := errorLine{Time: time.Now(), Kind: "error", Cluster: cluster, Risks: risksOf(err)}
 	line.Error, line.Hint = hintsIn(advice, err.Error()), advice.Complete(hint.Of(err))
 	if f, ok := errors.AsType[*provision.Failure](err); ok {
 		line.Details = f.Details()

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"slices"
 )
 
 // Action says what is done to the thing a Change names. They appear in JSON
@@ -78,7 +79,29 @@ type Plan struct {
 	Recipients []string `json:"-"`
 	// Listeners has the members that are new or get another address.
 	Listeners []Listener `json:"listeners,omitempty"`
-	Overview  Overview   `json:"-"`
+	// Risks are what the changes would, or might, cost. Their codes are part of the fingerprint.
+	Risks    []Risk   `json:"risks,omitempty"`
+	Overview Overview `json:"-"`
+}
+
+// Risk is an outage or a loss that apply goes on with only if it is accepted.
+type Risk struct {
+	// Code is stable; docs/findings.md lists the values.
+	Code string `json:"code"`
+	// Cause says what would be lost, and Instead is the safe way.
+	Cause   string `json:"cause"`
+	Instead string `json:"instead"`
+	// Flag accepts the risk in a script, such as "--accept-risk backups-deleted".
+	Flag string `json:"flag"`
+}
+
+// riskCodes leaves out the causes, whose numbers change from hour to hour.
+func (p *Plan) riskCodes() (codes []string) {
+	for _, r := range p.Risks {
+		codes = append(codes, r.Code)
+	}
+	slices.Sort(codes)
+	return slices.Compact(codes)
 }
 
 // Overview is what a person wants to know before the single changes. It is not part of the fingerprint.
@@ -137,6 +160,9 @@ func (p *Plan) Fingerprint() string {
 	for _, c := range p.agreed() {
 		fmt.Fprintln(sum, c.agreement())
 	}
+	for _, code := range p.riskCodes() {
+		fmt.Fprintln(sum, "risk", code)
+	}
 	return hex.EncodeToString(sum.Sum(nil)[:8])
 }
 
@@ -172,6 +198,11 @@ func Difference(approved, now *Plan) string {
 	}
 	if len(before) > len(after) {
 		return "no longer in the plan: " + before[len(after)].String()
+	}
+	for _, r := range now.Risks {
+		if !slices.Contains(approved.riskCodes(), r.Code) {
+			return "not in the approved plan: the risk that " + r.Cause
+		}
 	}
 	return ""
 }

@@ -39,11 +39,13 @@ const (
 	Create
 	// TakeOver restores a cluster on other hosts, in the place of the original.
 	TakeOver
-	// GoBack restores a snapshot on hosts without data.
+	// GoBack restores a snapshot, or recovers the data of a member.
 	GoBack
 	// ChangeServer stops all members to give their data to another server. DropV2 leaves the keys of the v2 API behind.
 	ChangeServer
 	DropV2
+	// TakeRisk goes on in spite of a Risk.
+	TakeRisk
 
 	// The following actions are judged by Observation.Dependents.
 
@@ -84,11 +86,12 @@ type Operation struct {
 	Leavers  Leavers      // of an Uninstall
 	Snapshot Restored     // of a TakeOver or a GoBack
 	Server   ServerChange // of a ChangeServer or a DropV2
+	Risk     Risk         // of a TakeRisk
 }
 
 // Allow returns a *Refusal unless the evidence shows that an operation is safe. Only Salvage goes on
 // with what is unknown: it is the last resort, and Rebuild names each gap before its confirmation.
-// converge.State.Permit lets the operator accept a refusal that has a Harm.
+// converge.State.Permit lets the operator accept a refusal that has a Harm. Several of those are joined.
 func Allow(op Operation, o Observation) error {
 	d := newDiagnosis(o)
 	o.Dependents = o.Dependents.settled()
@@ -132,9 +135,11 @@ func Allow(op Operation, o Observation) error {
 	case GoBack:
 		return d.mayGoBack(op.Snapshot)
 	case ChangeServer:
-		return op.Server.mayChange()
+		return joined(append([]error{op.Server.mayChange()}, d.lockedOutOfMetrics(op.Server)...))
 	case DropV2:
 		return op.Server.mayDropV2()
+	case TakeRisk:
+		return mayRisk(op.Risk)
 	case Interrupt:
 		return o.Dependents.mayInterrupt(op)
 	case Remove:

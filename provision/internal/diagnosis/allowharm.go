@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -42,7 +43,7 @@ func (d *diagnosis) mayTakeDown(op Operation) error {
 	if members == nil {
 		return nil
 	}
-	return members
+	return inherent(members)
 }
 
 func (d *diagnosis) quorumWithout(op Operation) *Refusal {
@@ -118,8 +119,8 @@ func (l Leavers) mayUninstall() error {
 	return foresee(Outage, QuorumAtRisk, cause, fix)
 }
 
-// mayCreate refuses an empty cluster while a place is unreadable that would show an earlier one. That has the same ID,
-// so its clients would take the empty cluster for it.
+// mayCreate refuses an empty cluster while a place is unreadable that would show an earlier one,
+// whose clients would take the empty cluster for it.
 func (d *diagnosis) mayCreate() error {
 	unread := d.unreadLedger()
 	if b := d.Backup; b != nil && b.ReadError != "" && d.Workstation.Deleted.IsZero() {
@@ -147,7 +148,7 @@ func (c ServerChange) mayChange() error {
 		pause += ", and the control plane restarts"
 	}
 	cause := fmt.Sprintf("the server changes from %s to %s, so %s; afterwards, the loss of all hosts costs %s", c.From, c.To, pause, c.Cost)
-	return foresee(Outage, ServerChanges, cause, c.Instead)
+	return inherent(foresee(Outage, ServerChanges, cause, c.Instead))
 }
 
 func (c ServerChange) mayDropV2() error {
@@ -161,15 +162,25 @@ func (c ServerChange) mayDropV2() error {
 // mayDisconnect judges a restart for the clients that could not connect again.
 func (d *diagnosis) mayDisconnect() error {
 	found := LockedOutByRestart(d.Observation)
-	if len(found) == 0 {
-		return nil
+	var all []error
+	for _, f := range found {
+		all = append(all, foresee(Outage, ClientLockOut, "a restart locks out a client: "+f.What, "first "+f.Remedy))
 	}
-	return foresee(Outage, ClientLockOut, "a restart locks out a client: "+found[0].What, "first "+found[0].Remedy)
+	return joined(all)
+}
+
+// joined returns a single refusal as it is.
+func joined(refusals []error) error {
+	if len(refusals) == 1 {
+		return refusals[0]
+	}
+	return errors.Join(refusals...)
 }
 
 // mayDistrust judges the next phase of a change of the CA for the clients whose files muster has exported.
 func (d *diagnosis) mayDistrust(op Operation) error {
 	var users, names, commands []string
+	var all []error
 	for _, c := range d.Workstation.Copies {
 		name := clientOf(c)
 		if name == pki.APIServerName {
@@ -181,21 +192,21 @@ func (d *diagnosis) mayDistrust(op Operation) error {
 	}
 	if len(users) > 0 {
 		next := Command{RotateCA, shellword.Join("--yes", "--prepared", strings.Join(slices.Concat(op.Vouched, names), ","))}
-		return foresee(Outage, ClientLockOut, "the next phase would lock out "+strings.Join(users, ", ")+": the exported files are outdated",
+		all = append(all, foresee(Outage, ClientLockOut, "the next phase would lock out "+strings.Join(users, ", ")+": the exported files are outdated",
 			fmt.Sprintf("run %s, give the files to each client, and run the same command again; if you have prepared them in another way, %s",
-				strings.Join(commands, " and "), next.run()))
+				strings.Join(commands, " and "), next.run())))
 	}
 	for _, g := range d.Gaps {
 		if g.Topic == Copies {
-			return foresee(Outage, EvidenceMissing, "it is not known whether the next phase would lock out a client: "+g.String(),
-				"make that readable, and run the same command again")
+			all = append(all, foresee(Outage, EvidenceMissing, "it is not known whether the next phase would lock out a client: "+g.String(),
+				"make that readable, and run the same command again"))
 		}
 	}
 	if len(op.OtherCAs) > 0 {
 		cause := "the next phase also drops the CA " + strings.Join(op.OtherCAs, ", ") + ", and it is not known whether clients need it"
-		return foresee(Outage, ClientLockOut, cause, "give such clients the files of muster certs export --client NAME DIR first")
+		all = append(all, foresee(Outage, CARemoved, cause, "give such clients the files of muster certs export --client NAME DIR first"))
 	}
-	return nil
+	return joined(all)
 }
 
 func once(all []string, one string) []string {

@@ -22,6 +22,11 @@ const (
 	NewerData         Reason = "newer-data"
 	OriginalUnknown   Reason = "original-unknown"
 	ServerChanges     Reason = "server-changes"
+	WritesNotBlocked  Reason = "writes-not-blocked"
+	BackupsDeleted    Reason = "backups-deleted"
+	NameRemoved       Reason = "certificate-name-removed"
+	CARemoved         Reason = "ca-removed"
+	MetricsLockOut    Reason = "metrics-lock-out"
 )
 
 // Harm is the price of a refused step, if the operator may decide to pay it.
@@ -42,6 +47,8 @@ type Refusal struct {
 	Cause, Fix string
 	// Harm is empty if no flag lets the step run.
 	Harm Harm
+	// Inherent is set for the harm that a command is for, and cannot avoid. Every other one is accepted by its Reason.
+	Inherent bool
 	// Err is the error of the reading that caused the refusal, or nil.
 	Err error
 }
@@ -54,17 +61,28 @@ func foresee(harm Harm, reason Reason, cause, fix string) *Refusal {
 	return &Refusal{Harm: harm, Reason: reason, Cause: cause, Fix: fix}
 }
 
+func inherent(r *Refusal) *Refusal {
+	r.Inherent = true
+	return r
+}
+
+// Flag returns the flag that accepts the harm, with its value.
+func (r *Refusal) Flag(cluster string) string {
+	switch {
+	case r.Harm == Pause:
+		return "--yes"
+	case !r.Inherent:
+		return "--accept-risk " + string(r.Reason)
+	case r.Harm == Outage:
+		return "--yes-outage " + cluster
+	}
+	return "--yes-lose-writes " + cluster
+}
+
 // WithFlag returns the refusal with the flag that accepts its harm, after the safe way.
 func (r *Refusal) WithFlag(cluster string) *Refusal {
 	complete := *r
-	switch r.Harm {
-	case Pause:
-		complete.Fix += "; to accept the pause, pass --yes"
-	case Outage:
-		complete.Fix += "; to accept the outage, pass --yes-outage " + cluster
-	case Loss:
-		complete.Fix += "; to accept the loss, pass --yes-lose-writes " + cluster
-	}
+	complete.Fix += "; to accept the " + map[Harm]string{Pause: "pause", Outage: "outage", Loss: "loss"}[r.Harm] + ", pass " + r.Flag(cluster)
 	return &complete
 }
 

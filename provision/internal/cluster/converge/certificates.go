@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"muster/pki"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/desired"
+	"muster/provision/internal/step/kube"
 )
 
 // Use makes a bundle the one that the hosts should have and that the members are asked with.
@@ -51,10 +53,32 @@ func (s *State) MakeCertificates(ctx context.Context) error {
 	if err := s.Created(bundle, made); err != nil {
 		return err
 	}
+	return s.CheckNames(ctx, bundle)
+}
+
+// CheckNames judges the optional names that new server certificates lack. That does not hold up the repair of a lost cluster.
+func (s *State) CheckNames(ctx context.Context, bundle pki.Bundle) error {
 	if err := s.ControlPlane().CheckNames(ctx, bundle); err != nil {
 		return engine.Local(err)
 	}
+	risks := s.judgeNames(bundle)
+	if verb := diagnosis.Verb(s.Operation); len(risks) > 0 && !verb.Rebuilds() && verb != diagnosis.Adopt {
+		return s.Permit(ctx, risks...)
+	}
+	for _, risk := range risks {
+		s.Report(engine.Warning, "certificates", "", risk.Error())
+	}
 	return nil
+}
+
+func (s *State) judgeNames(bundle pki.Bundle) (risks []error) {
+	for _, h := range s.Hosts {
+		if names, installed := kube.LostNames(h, bundle); installed && len(names) > 0 && !h.Role.New() {
+			cause := fmt.Sprintf("the new server certificate of %s lacks %s, so clients must use %s", h.Name, strings.Join(names, ", "), h.ClientURL())
+			risks = append(risks, Risk(diagnosis.NameRemoved, cause))
+		}
+	}
+	return risks
 }
 
 // certificateSpec returns the certificates that the operation needs. A replacement postpones

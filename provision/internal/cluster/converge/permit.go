@@ -3,22 +3,70 @@ package converge
 import (
 	"context"
 	"errors"
+	"slices"
 
+	"muster/kvserver/hint"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
+	"muster/provision/plan"
 )
 
-// Permit takes results of diagnosis.Allow, and returns the first refusal that the operator does not accept.
-// An accepted one holds for the rest of the run.
-func (s *State) Permit(ctx context.Context, judged ...error) error {
+// Foresee takes results of diagnosis.Allow. It notes each harm for Announce and Permit, so that the operator sees
+// them together, and returns a refusal that nobody can accept.
+func (s *State) Foresee(judged ...error) error {
 	for _, err := range judged {
-		var refusal *diagnosis.Refusal
-		switch {
-		case err == nil:
+		if err == nil {
 			continue
-		case !errors.As(err, &refusal) || refusal.Harm == "":
-			return engine.Local(err)
 		}
+		for _, one := range hint.Split(err) {
+			refusal, ok := errors.AsType[*diagnosis.Refusal](one)
+			if !ok || refusal.Harm == "" {
+				return engine.Local(one)
+			}
+			isKnown := func(known *diagnosis.Refusal) bool {
+				return known.Reason == refusal.Reason && known.Cause == refusal.Cause
+			}
+			if !slices.ContainsFunc(s.foreseen, isKnown) {
+				s.foreseen = append(s.foreseen, refusal)
+			}
+		}
+	}
+	return nil
+}
+
+// Risk returns what diagnosis.Allow says to a risk that the operation has found itself.
+func Risk(reason diagnosis.Reason, cause string) error {
+	return diagnosis.Allow(diagnosis.Operation{Action: diagnosis.TakeRisk, Risk: diagnosis.Risk{Reason: reason, Cause: cause}}, diagnosis.Observation{})
+}
+
+// ForgetHarms is for an operation that takes another course.
+func (s *State) ForgetHarms() { s.foreseen = nil }
+
+// Announce shows all harms of the run before its question. possible are those that only a later step can find.
+func (s *State) Announce(possible ...diagnosis.Reason) error { return s.review(true, possible) }
+
+// Preview is Announce for a question before which not all harms are known.
+func (s *State) Preview() error { return s.review(false, nil) }
+
+func (s *State) review(complete bool, possible []diagnosis.Reason) error {
+	if s.Review == nil {
+		return nil
+	}
+	if err := s.Review(s.foreseen, complete, possible); err != nil {
+		return engine.Local(err)
+	}
+	return nil
+}
+
+// Permit is Foresee, and then returns the first harm that the operator does not accept. An accepted one holds for the rest of the run.
+func (s *State) Permit(ctx context.Context, judged ...error) error {
+	if err := s.Foresee(judged...); err != nil {
+		return err
+	}
+	if err := s.Preview(); err != nil {
+		return err
+	}
+	for _, refusal := range s.foreseen {
 		if err := s.accept(ctx, refusal); err != nil {
 			return engine.Local(err)
 		}
@@ -50,14 +98,28 @@ func (s *State) accept(ctx context.Context, refusal *diagnosis.Refusal) (err err
 }
 
 // PermitPlan is Permit for the harms of the plan.
-func (s *State) PermitPlan(ctx context.Context) error { return s.Permit(ctx, s.foreseen...) }
-
-// foresee notes a refusal for PermitPlan. A pause needs no more than the confirmation of the plan that states it.
-func (s planner) foresee(judged error) {
-	var refusal *diagnosis.Refusal
-	if errors.As(judged, &refusal) && refusal.Harm != diagnosis.Pause {
-		s.foreseen = append(s.foreseen, judged)
+func (s *State) PermitPlan(ctx context.Context) error {
+	if err := s.Announce(); err != nil {
+		return err
 	}
+	return s.Permit(ctx)
+}
+
+// foresee notes the harms of a plan. A pause needs no more than the confirmation of the plan that states it.
+func (s planner) foresee(judged error) {
+	if refusal, ok := errors.AsType[*diagnosis.Refusal](judged); ok && refusal.Harm == diagnosis.Pause {
+		s.pauses = append(s.pauses, refusal)
+		return
+	}
+	_ = s.Foresee(judged) // each of these has a harm
+}
+
+// Risks returns the harms of the plan.
+func (s *State) Risks() (risks []plan.Risk) {
+	for _, r := range slices.Concat(s.foreseen, s.pauses) {
+		risks = append(risks, plan.Risk{Code: string(r.Reason), Cause: r.Cause, Instead: r.Fix, Flag: r.Flag(s.Cluster.Name)})
+	}
+	return risks
 }
 
 // Harmful reports whether PermitPlan has a harm to ask about.

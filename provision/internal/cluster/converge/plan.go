@@ -20,7 +20,7 @@ import (
 // decides what changes.
 func (s *State) MakePlan(ctx context.Context) error {
 	p := &plan.Plan{Cluster: s.Cluster.Name, Changes: []plan.Change{}}
-	s.postponed, s.foreseen, s.interims = nil, nil, map[string]interim{}
+	s.postponed, s.foreseen, s.pauses, s.interims = nil, nil, nil, map[string]interim{}
 	if err := s.planner().planSharing(p); err != nil {
 		return err
 	}
@@ -80,6 +80,9 @@ func (s *State) MakePlan(ctx context.Context) error {
 		return s.unfit // no other host needs a change
 	}
 	s.Plan = p
+	for _, risk := range s.judgeNames(s.Bundle) {
+		s.planner().foresee(risk)
+	}
 	if s.ServerChange != nil {
 		s.planner().planServerChange(p)
 		s.planner().foresee(diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Disconnect}, s.observation()))

@@ -53,9 +53,12 @@ type State struct {
 	ServerChange *diagnosis.ServerChange
 	// Accept asks the operator about a harm; nil accepts none. See Permit.
 	Accept func(context.Context, *diagnosis.Refusal) (bool, error)
+	// Review shows the harms that are known before a question; nil shows none. See Announce.
+	Review func(known []*diagnosis.Refusal, complete bool, possible []diagnosis.Reason) error
 
 	accepted   map[acceptance]bool
-	foreseen   []error // the harms of the plan
+	foreseen   []*diagnosis.Refusal // the harms of the run
+	pauses     []*diagnosis.Refusal // those of a plan that its confirmation accepts
 	approved   *plan.Plan
 	succession collector.Succession // the members that the plan takes away
 	wrongData  map[string]uint64    // IDs of the members to replace whose data is wrong, by host

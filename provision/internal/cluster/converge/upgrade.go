@@ -74,9 +74,16 @@ func (s *State) FindServerChange(ctx context.Context) error {
 	return nil
 }
 
-// PermitServerChange is Permit for ServerChange, if there is one.
+// ForeseeServerChange is Foresee for ServerChange, if there is one.
+func (s *State) ForeseeServerChange() error { return s.Foresee(s.judgeServerChange()...) }
+
+// PermitServerChange asks about ServerChange alone, for a plan. That only lists its other harms.
 func (s *State) PermitServerChange(ctx context.Context) error {
-	return s.Permit(ctx, s.judgeServerChange()...)
+	change, _ := errors.AsType[*diagnosis.Refusal](s.judgeServerChange()[0])
+	if err := s.accept(ctx, change); err != nil {
+		return engine.Local(err)
+	}
+	return nil
 }
 
 func (s *State) judgeServerChange() (judged []error) {
@@ -84,7 +91,7 @@ func (s *State) judgeServerChange() (judged []error) {
 		return nil
 	}
 	for _, action := range []diagnosis.Action{diagnosis.ChangeServer, diagnosis.DropV2} {
-		judged = append(judged, diagnosis.Allow(diagnosis.Operation{Action: action, Server: *s.ServerChange}, diagnosis.Observation{}))
+		judged = append(judged, diagnosis.Allow(diagnosis.Operation{Action: action, Server: *s.ServerChange}, s.observation()))
 	}
 	return judged
 }

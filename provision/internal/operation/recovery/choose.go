@@ -39,6 +39,9 @@ func (r *Recovery) Choose(ask func(Choice) (bool, error)) func(context.Context) 
 			r.Report(engine.Note, "confirm", "", r.seen.Original.Notice())
 		}
 		r.chosen, r.ask, r.inMemory = find, ask, inMemory || r.fromMember
+		if err := r.announce(); err != nil {
+			return err
+		}
 		ok, err := ask(*find)
 		if err != nil {
 			return engine.Local(err)
@@ -46,8 +49,26 @@ func (r *Recovery) Choose(ask func(Choice) (bool, error)) func(context.Context) 
 		if !ok {
 			return engine.ErrDeclined
 		}
+		return r.Permit(ctx)
+	}
+}
+
+// announce shows all harms of a recovery. Those of a change of the server were in its plan.
+func (r *Recovery) announce() error {
+	if r.ChangesServer {
 		return nil
 	}
+	decision := diagnosis.Rebuild(r.seen.Observation, diagnosis.Request{From: r.From})
+	if !r.byHand() {
+		back := diagnosis.Operation{Action: diagnosis.GoBack, Snapshot: diagnosis.Restored{At: decision.Source.Holds, Decision: &decision}}
+		if err := r.Foresee(diagnosis.Allow(back, r.seen.Observation)); err != nil {
+			return err
+		}
+	}
+	if r.mayTakeWrites(r.chosen.Copies[0].Host) {
+		return r.Announce(diagnosis.WritesNotBlocked)
+	}
+	return r.Announce()
 }
 
 // findOf describes a decision. Unless the operator has named a host, it refuses to drop writes that

@@ -69,6 +69,7 @@ type Recovery struct {
 	// fromMember reports that the data on the disks cannot be read after the stop, so a running member must send it.
 	fromMember bool
 	blocked    bool // Stop may have blocked writes
+	refused    bool // it could not, and the operator has not accepted that
 }
 
 // RefuseQuorum reads the evidence, and refuses a cluster that still serves all of its writes. If a

@@ -7,6 +7,7 @@ import (
 
 	"muster/pki"
 	"muster/provision/hint"
+	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/hostdata"
@@ -33,9 +34,11 @@ func (r *Recovery) Stop(ctx context.Context) (err error) {
 			r.allowWrites(context.WithoutCancel(ctx))
 		}
 	}()
-	if m := r.observed(chosen[0].Name).Member; r.inMemory || m.Serves || m.Unknown {
+	if r.inMemory || r.mayTakeWrites(chosen[0].Name) {
 		switch err := r.keepWrites(ctx, chosen[0]); {
 		case err == nil:
+		case r.refused:
+			return err
 		case r.ChangesServer:
 			return hint.Add(err, "the members still run with the present server; run muster status, and then the same command again")
 		case r.inMemory:
@@ -43,7 +46,9 @@ func (r *Recovery) Stop(ctx context.Context) (err error) {
 		case ctx.Err() != nil:
 			return err
 		default:
-			r.warnNotBlocked(chosen[0], err)
+			if err := r.permitUnblocked(ctx, chosen[0], err); err != nil {
+				return err
+			}
 		}
 	}
 	// If writes are not blocked, the others could acknowledge them without the chosen member.
@@ -105,24 +110,36 @@ func (r *Recovery) newClients(ctx context.Context, h *engine.Host) (*membership.
 	return r.Members.NewClients()
 }
 
-// blockWrites lets recover go on after a failure, because that may be the last way to keep the data.
+// blockWrites lets recover go on after a failure that the operator accepts, because that may be the last way to keep the data.
 func (r *Recovery) blockWrites(ctx context.Context, c *membership.Clients, h *engine.Host) error {
-	ctx, cancel := context.WithTimeout(ctx, sealTimeout)
+	limited, cancel := context.WithTimeout(ctx, sealTimeout)
 	defer cancel()
 	r.blocked = true // also if the answer is lost
-	switch err := membership.BlockWrites(ctx, c, h); {
+	switch err := membership.BlockWrites(limited, c, h); {
 	case err == nil:
 		r.Changed("stop", "blocked writes on all members")
+		return nil
 	case r.ChangesServer:
 		return fmt.Errorf("block writes: %w", err)
 	default:
-		r.warnNotBlocked(h, err)
+		return r.permitUnblocked(ctx, h, err)
 	}
-	return nil
 }
 
-func (r *Recovery) warnNotBlocked(h *engine.Host, cause error) {
-	r.Report(engine.Warning, "stop", h.Name, fmt.Sprintf("writes cannot be blocked (%v); the last writes before the stop may be lost", cause))
+// mayTakeWrites is false for a member that is known to have no leader.
+func (r *Recovery) mayTakeWrites(host string) bool {
+	m := r.observed(host).Member
+	return m.Serves || m.Unknown
+}
+
+func (r *Recovery) permitUnblocked(ctx context.Context, h *engine.Host, cause error) error {
+	if !r.mayTakeWrites(h.Name) {
+		r.Report(engine.Warning, "stop", h.Name, fmt.Sprintf("writes cannot be blocked (%v); the last writes before the stop may be lost", cause))
+		return nil
+	}
+	err := r.Permit(ctx, converge.Risk(diagnosis.WritesNotBlocked, cause.Error()))
+	r.refused = err != nil
+	return err
 }
 
 func (r *Recovery) allowWrites(ctx context.Context) {

@@ -1,6 +1,7 @@
 package removal
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -12,8 +13,8 @@ import (
 	"muster/provision/internal/host/actual"
 )
 
-// PermitReset refuses to take the quorum from a cluster that has members on other hosts.
-func (r *Removal) PermitReset(ctx context.Context) error {
+// ForeseeReset notes that a cluster with members on other hosts would lose its quorum.
+func (r *Removal) ForeseeReset() error {
 	o := r.outlook(nil)
 	leavers := diagnosis.Leavers{Others: o.Others, Working: o.Working}
 	for _, h := range r.Hosts {
@@ -31,21 +32,21 @@ func (r *Removal) PermitReset(ctx context.Context) error {
 			leavers.Unknown = "the members run, but none sends the member list"
 		}
 	}
-	return r.Permit(ctx, diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Uninstall, Leavers: leavers}, diagnosis.Observation{}))
+	return r.Foresee(diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Uninstall, Leavers: leavers}, diagnosis.Observation{}))
 }
 
 func (r *Removal) wasVerified() bool {
 	return slices.ContainsFunc(r.Hosts, func(h *engine.Host) bool { return h.Facts.Record.ClusterID != "" })
 }
 
-// PermitRemove refuses to delete the data of a member that has writes of its own.
-func (r *Removal) PermitRemove(ctx context.Context) error {
+// AnnounceRemove shows the harm of deleting the data of a member that has writes of its own.
+func (r *Removal) AnnounceRemove(context.Context) error {
 	f, differs := r.Findings.With(diagnosis.HistoryDiffers, diagnosis.Split).About(r.Host)
 	if !r.Data || !differs {
-		return nil
+		return r.Announce()
 	}
 	erase := diagnosis.Operation{Action: diagnosis.Erase, Unsaved: r.Host + ": " + f.What, Instead: "omit --data, which keeps it on the host"}
-	return r.Permit(ctx, diagnosis.Allow(erase, diagnosis.Observation{}))
+	return cmp.Or(r.Foresee(diagnosis.Allow(erase, diagnosis.Observation{})), r.Announce())
 }
 
 // HasStoredData reports whether a host has data on its disk, also if an operation has moved it aside.

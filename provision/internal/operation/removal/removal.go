@@ -257,7 +257,7 @@ func isCopy(f actual.Facts) bool { return f.CopyOf != "" && f.CopyOf == f.Record
 
 // Confirm shows what is to be removed and continues only if it is accepted.
 func (r *Removal) Confirm(ask func(map[string][]string) (bool, error)) func(context.Context) error {
-	return func(context.Context) error {
+	return func(ctx context.Context) error {
 		removal := map[string][]string{}
 		for _, h := range r.Hosts {
 			if r.Host != "" && h.Name != r.Host {
@@ -287,7 +287,7 @@ func (r *Removal) Confirm(ask func(map[string][]string) (bool, error)) func(cont
 		if !ok {
 			return engine.ErrDeclined
 		}
-		return nil
+		return r.Permit(ctx)
 	}
 }
 

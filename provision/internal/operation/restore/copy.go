@@ -67,9 +67,13 @@ func (s *Restore) copyOrReplacement(ctx context.Context, seen *collector.Result)
 	restored := diagnosis.Restored{Namesake: s.Origin.Cluster == s.Cluster.Name || (s.Origin.Cluster == "" && len(s.Cluster.Callers()) > 0)}
 	refusal := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.TakeOver, Snapshot: restored}, seen.Observation)
 	if refusal == nil || s.AskCopy == nil {
-		return false, s.Permit(ctx, refusal)
+		return false, s.Foresee(refusal)
+	}
+	if err := cmp.Or(s.foreseeNewer(ctx), s.Preview()); err != nil { // the answer "replacement" accepts these, too
+		return false, err
 	}
 	isCopy, err := s.AskCopy(refusal.Error())
+	s.ForgetHarms() // announce finds those of a replacement again
 	if err != nil && !errors.Is(err, engine.ErrDeclined) {
 		return false, engine.Local(err)
 	}
@@ -132,3 +136,6 @@ func (s *Restore) ownClusters(seen *collector.Result) []string {
 	}
 	return own.Clusters
 }
+
+// hasDataOfOriginal is also true for a clone, and for a removed member.
+func hasDataOfOriginal(h *engine.Host) bool { return hasDataNow(h) && !h.Facts.Record.Copy }

@@ -3,6 +3,7 @@ package restore
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"muster/kvserver/report"
@@ -18,6 +19,8 @@ import (
 // Loss is what a restore takes away.
 type Loss struct {
 	Cluster string `json:"cluster"`
+	// Drill says that the hosts have a copy under the name of its original, so none of the original's writes are lost.
+	Drill bool `json:"drill,omitempty"`
 	// Snapshot is what there will be, Origin where it was taken as far as that
 	// is recorded.
 	Snapshot snapshot.Contents `json:"snapshot"`
@@ -67,6 +70,7 @@ type Aside struct {
 func (s *Restore) Confirm(ask func(Loss) (bool, error)) func(context.Context) error {
 	return func(ctx context.Context) error {
 		loss := Loss{Cluster: s.Cluster.Name, Snapshot: s.Saved, Origin: s.Origin, Begins: s.begins(), Source: s.Source, Current: s.replaced.now}
+		loss.Drill = s.Copy.Is && !s.isOfOtherName() && !s.OwnsBackup() && !slices.ContainsFunc(s.Hosts, hasDataOfOriginal)
 		s.compare(ctx, &loss)
 		if s.earlier.Is(phase.Restore, phase.Disrupted) {
 			s.Report(engine.Warning, "confirm", "", "the hosts have changed since an interrupted restore, so this run creates another cluster; "+
@@ -77,11 +81,13 @@ func (s *Restore) Confirm(ask func(Loss) (bool, error)) func(context.Context) er
 				loss.Aside = append(loss.Aside, Aside{h.Name, h.Want.Member.DataDir})
 			}
 		}
+		if err := s.announce(ctx, len(loss.Aside) > 0); err != nil {
+			return err
+		}
 		if len(loss.Aside) == 0 {
 			return s.permitLoss(ctx)
 		}
 		loss.PauseSeconds = s.pause().Seconds()
-		s.checkWayBack(ctx)
 		ok, err := ask(loss)
 		if err != nil {
 			return engine.Local(err)
@@ -89,20 +95,47 @@ func (s *Restore) Confirm(ask func(Loss) (bool, error)) func(context.Context) er
 		if !ok {
 			return engine.ErrDeclined
 		}
-		return nil
+		return s.Permit(ctx)
 	}
 }
 
-// permitLoss is Confirm for hosts without data.
-func (s *Restore) permitLoss(ctx context.Context) error {
-	if !s.plan().LosesWrites || s.Copy.Is {
+// announce shows all harms of a new restore. The operator has agreed to those of a recovery and of an interrupted restore.
+func (s *Restore) announce(ctx context.Context, replacesData bool) error {
+	if !s.plan().LosesWrites {
+		return s.Preview()
+	}
+	if err := s.foreseeNewer(ctx); err != nil {
+		return err
+	}
+	if !replacesData {
+		return s.Announce()
+	}
+	unsaved, mayFail := s.judgeWayBack(ctx)
+	if err := s.Foresee(unsaved); err != nil {
+		return err
+	}
+	if mayFail {
+		return s.Announce(diagnosis.OnlyCopy)
+	}
+	return s.Announce()
+}
+
+// foreseeNewer notes the sources that have, or may have, writes which the snapshot lacks. A copy takes nothing from them.
+func (s *Restore) foreseeNewer(ctx context.Context) error {
+	if s.Copy.Is {
 		return nil
 	}
 	seen := s.evidence(ctx)
 	back := diagnosis.Operation{Action: diagnosis.GoBack, Snapshot: diagnosis.Restored{At: s.position(seen)}}
-	if err := s.Permit(ctx, diagnosis.Allow(back, seen.Observation)); err != nil {
+	return s.Foresee(diagnosis.Allow(back, seen.Observation))
+}
+
+// permitLoss is Confirm for hosts without data.
+func (s *Restore) permitLoss(ctx context.Context) error {
+	if err := s.Permit(ctx); err != nil || !s.plan().LosesWrites || s.Copy.Is {
 		return err
 	}
+	seen := s.evidence(ctx)
 	if seen.Workstation.Deleted.IsZero() || seen.Ledger.Revision > s.Saved.Revision { // else it is the way back of a reset
 		s.Report(engine.Warning, "confirm", "", fmt.Sprintf("the snapshot ends at revision %d: ALL WRITES SINCE THEN ARE LOST", s.Saved.Revision))
 	}

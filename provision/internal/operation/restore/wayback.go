@@ -9,6 +9,7 @@ import (
 
 	"muster/provision/base/plural"
 	"muster/provision/base/scratch"
+	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
@@ -195,8 +196,11 @@ func (s *Restore) warnUnsaved(ctx context.Context, cause error) error {
 	return nil
 }
 
-// checkWayBack warns before the confirmation if the workstation has no room for the present state.
-func (s *Restore) checkWayBack(ctx context.Context) {
+// judgeWayBack returns the risk if the present state cannot be saved. mayFail says that only the attempt can show that.
+func (s *Restore) judgeWayBack(ctx context.Context) (risk error, mayFail bool) { //nolint:staticcheck // the risk is a value
+	if !slices.ContainsFunc(s.Hosts, s.hasHistory) {
+		return nil, false
+	}
 	var size int64
 	for _, h := range s.evidence(ctx).Evidence.Hosts {
 		size = max(size, h.Member.Value.View.DBSize)
@@ -205,13 +209,17 @@ func (s *Restore) checkWayBack(ctx context.Context) {
 		size *= 2
 	}
 	if err := scratch.CheckSpace(s.Members.BackupDir(beforeDir), size); err != nil {
-		s.Report(engine.Warning, "confirm", "", fmt.Sprintf("this workstation has no room for a snapshot of the present state: %v", err))
+		return converge.Risk(diagnosis.OnlyCopy, "the workstation has no room for a snapshot: "+err.Error()), true
 	}
+	if s.replaced.now == nil && len(diagnosis.Rebuild(s.evidence(ctx).Observation, diagnosis.Request{}).Copies) == 0 {
+		return converge.Risk(diagnosis.OnlyCopy, "no host has data that can be read"), true
+	}
+	return nil, s.presentHost(ctx) == "" || !s.replaced.live
 }
 
 // SavePresent saves the state that the restore replaces before the switch, once, if SaveReplaced cannot. If no member
-// sends a snapshot, it stops the members and reads their data. If that fails too, the restore goes
-// on: the data is still moved aside.
+// sends a snapshot, it stops the members and reads their data. If that fails too, the operator
+// decides: the data is still moved aside.
 func (s *Restore) SavePresent(ctx context.Context) error {
 	isDue := s.plan().Saving != strategy.SaveSource && !s.replaced.presentDone && s.replaced.later == ""
 	if !isDue || !slices.ContainsFunc(s.Hosts, s.hasHistory) {
@@ -234,7 +242,9 @@ func (s *Restore) SavePresent(ctx context.Context) error {
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case err != nil:
+	case err != nil && s.plan().LosesWrites:
+		return s.Permit(ctx, converge.Risk(diagnosis.OnlyCopy, err.Error()))
+	case err != nil: // to refuse would leave an interrupted restore unfinished
 		s.Report(engine.Warning, "save", "", fmt.Sprintf("the present state cannot be saved (%v); its data is only moved aside", err))
 	}
 	if !s.plan().Inherits {

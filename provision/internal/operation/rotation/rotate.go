@@ -94,8 +94,8 @@ func (r *Rotation) RenewCertificates(due func(path string, expires time.Time) bo
 		if err := r.Created(bundle, made); err != nil {
 			return err
 		}
-		if err := r.ControlPlane().CheckNames(ctx, bundle); err != nil {
-			return engine.Local(err)
+		if err := r.CheckNames(ctx, bundle); err != nil {
+			return err
 		}
 		return r.checkAddresses()
 	}

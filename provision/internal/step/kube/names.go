@@ -6,7 +6,6 @@ import (
 	"net"
 	"path"
 	"slices"
-	"strings"
 
 	"muster/pki"
 	"muster/pki/pemfile"
@@ -18,13 +17,8 @@ import (
 func (p Plane) CheckNames(ctx context.Context, bundle pki.Bundle) error {
 	lost := map[string][]string{}
 	for _, h := range p.Run.Hosts {
-		names, installed := lostNames(h, bundle)
-		if len(names) == 0 {
-			continue
-		}
-		lost[h.Name] = names
-		if installed {
-			h.Warn("the new server certificate lacks " + strings.Join(names, ", ") + "; clients must use " + h.ClientURL())
+		if names, _ := LostNames(h, bundle); len(names) > 0 {
+			lost[h.Name] = names
 		}
 	}
 	if len(lost) == 0 {
@@ -49,8 +43,8 @@ func (p Plane) CheckNames(ctx context.Context, bundle pki.Bundle) error {
 	return ctx.Err()
 }
 
-// lostNames returns the optional names that the next server certificate lacks, unless the installed one lacks them, too.
-func lostNames(h *engine.Host, bundle pki.Bundle) (names []string, installed bool) {
+// LostNames returns the optional names that the next server certificate lacks, unless the installed one lacks them, too.
+func LostNames(h *engine.Host, bundle pki.Bundle) (names []string, installed bool) {
 	var text string
 	for _, f := range h.Want.Files {
 		if path.Base(f.Path) == "server.crt" {

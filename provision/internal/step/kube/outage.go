@@ -39,14 +39,16 @@ func (p Plane) interruption(o Outage) harm {
 	return h
 }
 
-// WarnOfPause tells the reader of a plan that an outage would pause Kubernetes. It returns that refusal, or nil.
+// WarnOfPause tells the operator that an outage would pause Kubernetes. It returns that refusal, or nil. A plan only lists it.
 func (p Plane) WarnOfPause(ctx context.Context, o Outage) error {
 	_, err := p.judge(ctx, p.interruption(o))
 	var refusal *diagnosis.Refusal
 	if !errors.As(err, &refusal) || refusal.Harm == "" {
 		return nil
 	}
-	p.Run.Report(engine.Warning, "plan", "", refusal.Cause+"; to avoid that, "+refusal.Fix)
+	if diagnosis.Verb(p.Run.Operation) != diagnosis.Plan {
+		p.Run.Report(engine.Warning, "plan", "", refusal.Cause+"; to avoid that, "+refusal.Fix)
+	}
 	return refusal
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"muster/provision/inventory"
+	"muster/provision/plan"
 )
 
 // Form is what a person must know to answer. Each fact stands once, and an empty one is left out.
@@ -25,6 +26,8 @@ type Form struct {
 	Undo         string
 	// Instead is the safe way.
 	Instead string
+	// Risks stand last, above the question.
+	Risks []plan.Risk
 	// Details are whole lines for -o wide and for logs. They come first, so that the facts stay beside the question.
 	Details string
 	// Name is the answer that continues; empty if that is y.
@@ -57,7 +60,7 @@ func (f Form) Text() string {
 	add("note", f.Notes...)
 	add("undo", f.Undo)
 	add("safer", f.Instead)
-	return text
+	return text + RisksText(f.Risks)
 }
 
 // spare is the number of further members that may fail. It is negative without a quorum.

@@ -18,6 +18,9 @@ func Restore(c *inventory.Cluster, l provision.Loss, age string, margin int64) F
 	if from := l.Origin.Cluster; from != "" && from != c.Name {
 		f.Title += ", from cluster " + from
 	}
+	if l.Drill {
+		f.Title, f.Name = strings.Replace(f.Title, "all of", "the copy of", 1), ""
+	}
 	f.Lost = []string{"all writes since the snapshot; their number is unknown, because no member answers"}
 	f.Undo = "the old data stays on the hosts; muster saves it if it can be read"
 	if now := l.Current; now != nil {
