@@ -41,7 +41,7 @@ func (p Point) resolve(all []Span) (Span, time.Time, error) {
 	if err != nil {
 		return Span{}, p.At, err
 	}
-	at := listed(all, p.At)
+	at := report.ExactTime(all, Span.bounds, p.At)
 	begun := func(s Span) bool { return at.IsZero() || !s.From.After(at) }
 	fitting := slices.DeleteFunc(histories(all), func(h []Span) bool {
 		replaced := p.History == "" && !h[0].Replaced.IsZero() && (at.IsZero() || !h[0].Replaced.After(at))
@@ -69,24 +69,7 @@ func (p Point) resolve(all []Span) (Span, time.Time, error) {
 	return Span{}, at, gapAfter(last[i], last[i+1:])
 }
 
-// listed returns the beginning or the end of a span for a time that is how lists show them, in
-// whole seconds, unless a span has that time.
-func listed(all []Span, at time.Time) time.Time {
-	if slices.ContainsFunc(all, func(s Span) bool { return !at.Before(s.From) && !at.After(s.To) }) {
-		return at
-	}
-	for _, s := range all {
-		if s.From.Truncate(time.Second).Equal(at) {
-			return s.From
-		}
-	}
-	for _, s := range all {
-		if s.To.Add(time.Second - 1).Truncate(time.Second).Equal(at) {
-			return s.To
-		}
-	}
-	return at
-}
+func (s Span) bounds() (from, to time.Time) { return s.From, s.To }
 
 // gapError is returned for a time behind the end of a broken span.
 type gapError struct {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"muster/kvserver/report"
 )
 
 // Name returns the name of the history that the span is a part of.
@@ -21,7 +23,7 @@ func Restorable(spans []Span) []Span {
 // order of the spans. A zero time is the newest state. A history that a restore had replaced by
 // then is no candidate.
 func Candidates(spans []Span, at time.Time) []Span {
-	at = listed(spans, at)
+	at = report.ExactTime(spans, Span.bounds, at)
 	var found []Span
 	for _, s := range spans {
 		replaced := !s.Replaced.IsZero() && (at.IsZero() || !s.Replaced.After(at))
@@ -33,19 +35,7 @@ func Candidates(spans []Span, at time.Time) []Span {
 	return found
 }
 
-// listed returns the beginning of a span for a time that is this beginning without the fraction
-// of the second, as lists show it, unless a span has that time.
-func listed(spans []Span, at time.Time) time.Time {
-	if slices.ContainsFunc(spans, func(s Span) bool { return !at.Before(s.From) && !at.After(s.To) }) {
-		return at
-	}
-	for _, s := range spans {
-		if s.From.Truncate(time.Second).Equal(at) {
-			return s.From
-		}
-	}
-	return at
-}
+func (s Span) bounds() (from, to time.Time) { return s.From, s.To }
 
 // Named returns the spans of the history with a name, or else of the histories with that short ID,
 // cluster ID or origin. A history that is asked for by its name counts as not replaced.
