@@ -1,18 +1,17 @@
 package provision
 
 import (
-	"cmp"
 	"encoding/json"
 	"flag"
 	"fmt"
 	"os"
 	"strings"
 	"testing"
-	"time"
 
-	"muster/provision/archive"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/host/actual"
+	"muster/provision/internal/workstation"
 )
 
 var update = flag.Bool("update", false, "write the golden files again")
@@ -43,25 +42,31 @@ func TestBackupsForRecordedAccidents(t *testing.T) {
 }
 
 func backupAnswers(r *collector.Result) string {
-	serving := ""
-	listed := Backups{Saved: r.Workstation.Snapshots}
-	var joined time.Time
-	for _, h := range r.Hosts {
-		serving = cmp.Or(serving, h.Member.ClusterID)
-		if h.ClusterID != "" && !h.Joined.Before(joined) {
-			listed.ClusterID, joined = h.ClusterID, h.Joined
-		}
-	}
-	listed.ClusterID = cmp.Or(listed.ClusterID, r.Ledger.ClusterID)
+	listed := listOf(r)
 	status := backupStatusOf(r)
-	status.addSnapshots(r, serving)
+	status.addNewest(r)
 	status.Problems, status.Complete, status.Verified = nil, status.Complete.UTC(), status.Verified.UTC()
 	text, _ := json.Marshal(status)
 	verified, _ := listed.NewestSnapshot()
 	var timelines []string
-	for _, span := range archive.Candidates(archive.Restorable(r.Spans()), time.Time{}) {
+	for _, span := range r.Catalog().Restorable().Ends().Windows() {
 		timelines = append(timelines, span.Name())
 	}
 	best := diagnosis.Rebuild(r.Observation, diagnosis.Request{}).Best
 	return fmt.Sprintf("  status: %s\n  newest snapshot: %q\n  timelines: %s\n  best sources: %s\n", text, verified.Path, timelines, best)
+}
+
+// listOf is ListBackups for recorded evidence.
+func listOf(r *collector.Result) *Backups {
+	var hosts []workstation.Host
+	for _, h := range r.Hosts {
+		record := actual.Record{ClusterID: h.ClusterID, Joined: h.Joined, Replaces: strings.Join(h.Replaces, ",")}
+		hosts = append(hosts, workstation.Host{Name: h.Name, ClientURL: h.ClientURL, Record: record})
+	}
+	all := r.Catalog()
+	for i, e := range all.Entries { // the evidence has no manifests
+		m := &all.Entries[i].Manifest
+		m.Path, m.File, m.Time, m.ClusterID, m.Revision = e.Name, e.Name, e.Time, e.Cluster, e.Revision
+	}
+	return backupsOf(all, currentCluster(r.Evidence.Ledger.Value, hosts))
 }

@@ -2,8 +2,8 @@ package provision
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,10 +12,11 @@ import (
 
 	"muster/pki"
 	"muster/provision/archive"
+	"muster/provision/base/durable"
 	"muster/provision/base/scratch"
 	"muster/provision/hint"
+	"muster/provision/internal/catalog"
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/collector"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/step/datasource"
 	"muster/provision/internal/workstation"
@@ -46,14 +47,8 @@ func withArchiveOf(ctx context.Context, cluster *inventory.Cluster, o Options, p
 
 // ListArchive returns the times that a continuous backup of the cluster can restore, oldest first.
 func ListArchive(ctx context.Context, cluster *inventory.Cluster, o Options, place archive.Place) (spans []archive.Span, err error) {
-	err = withArchiveOf(ctx, cluster, o, place, func(r archive.Reader) error {
-		spans, _, err = listArchive(ctx, cluster, r)
-		return err
-	})
-	if errors.Is(err, datasource.ErrEmpty) {
-		return nil, nil
-	}
-	return archive.Restorable(spans), err
+	all, _ := readLocation(ctx, cluster, o, place)
+	return all.Restorable().Windows(), all.Err(catalog.Place{Kind: catalog.Location, Name: place.URL})
 }
 
 // ArchivedChanges returns the changes of a key in a continuous backup of the cluster, as
@@ -78,23 +73,16 @@ func SearchArchive(
 			if err != nil {
 				return err
 			}
-			named, err := ArchiveRequest{History: want.History}.candidates(spans)
+			named, err := catalog.Catalog{}.WithLocation(place.URL, spans, nil).Resolve(catalog.Request{Timeline: want.History})
 			if err != nil {
 				return err
 			}
-			want.History = named[0].History
+			want.History = named[0].Window.History
 		}
 		found, err = r.Search(ctx, want)
 		return err
 	})
 	return found, err
-}
-
-func listArchive(ctx context.Context, cluster *inventory.Cluster, r archive.Reader) ([]archive.Span, []archive.Stored, error) {
-	spans, stored, err := r.Catalog(ctx)
-	known := collector.ReadLedger(cluster).Value // without it the operator chooses among more histories
-	archive.MarkReplaced(spans, append(known.Replaced, known.ClusterID))
-	return spans, stored, err
 }
 
 // ArchiveRequest says which state of a continuous backup is wanted.
@@ -123,6 +111,8 @@ type ArchivedState struct {
 	Keys int    `json:"keys"`
 	// Spans are those of its history.
 	Spans []archive.Span `json:"-"`
+	// Snapshot is the file that it was copied from, if the continuous backup lacks the last seconds before a restore.
+	Snapshot string `json:"snapshot,omitempty"`
 	// Problem says why the state of a history could not be saved.
 	Problem string `json:"problem,omitempty"`
 
@@ -147,25 +137,30 @@ func SaveFromArchive(ctx context.Context, cluster *inventory.Cluster, o Options,
 	}
 	err = withArchiveOf(ctx, cluster, o, want.Place, func(r archive.Reader) error {
 		begun := time.Now()
-		spans, stored, err := listArchive(ctx, cluster, r)
+		all, stored, err := listLocation(ctx, cluster, r)
 		if err == nil {
 			want, err = want.atObject(stored)
 		}
 		if err != nil {
 			return err
 		}
-		spans = archive.Restorable(spans)
-		candidates, err := want.candidates(spans)
+		spans, limit := all.Restorable().Windows(), hostReach+2*time.Since(begun)
+		candidates, err := want.resolve(ctx, cluster, o, all)
 		if err != nil {
 			return err
 		}
-		if saved = holdState(ctx, cluster, o, want, candidates, hostReach+2*time.Since(begun)); saved != nil {
+		if saved = holdState(ctx, cluster, o, want, candidates, limit); saved != nil {
 			saved.Spans = archive.Named(spans, saved.History)
 			return nil
 		}
 		var states []ArchivedState
-		for _, span := range candidates {
-			state := saveState(ctx, r, span, want.At, dir)
+		for _, e := range candidates {
+			state := saveState(ctx, e, dir, func(file string) (*archive.State, error) {
+				if e.Place.Kind == catalog.Location {
+					return r.SaveOf(ctx, e.Window, want.At, file)
+				}
+				return copySnapshot(ctx, cluster, o, e, want.Place.Identity, file)
+			})
 			state.Spans = archive.Named(spans, state.History)
 			states = append(states, state)
 		}
@@ -192,11 +187,13 @@ func SaveFromArchive(ctx context.Context, cluster *inventory.Cluster, o Options,
 const hostReach = 5 * time.Second
 
 // holdState returns nil if the workstation has to read the backup. That also explains a fault of the backup.
-func holdState(ctx context.Context, cluster *inventory.Cluster, o Options, want ArchiveRequest, candidates []archive.Span, limit time.Duration) (held *ArchivedState) {
+func holdState(
+	ctx context.Context, cluster *inventory.Cluster, o Options, want ArchiveRequest, candidates []catalog.Entry, limit time.Duration,
+) (held *ArchivedState) {
 	own := want.Place == ArchivePlace(cluster) && cluster.Backup.EncryptTo() == ""
 	// A directory that the workstation has may not be the one of the hosts.
 	near := !filepath.IsAbs(want.Place.URL) || datasource.OnHosts(cluster, want.Place)
-	decided := len(candidates) == 1 && candidates[0].History != ""
+	decided := len(candidates) == 1 && candidates[0].Place.Kind == catalog.Location && candidates[0].Window.History != ""
 	if !want.ForRestore || !own || !near || !decided {
 		return nil
 	}
@@ -209,7 +206,7 @@ func holdState(ctx context.Context, cluster *inventory.Cluster, o Options, want 
 		}
 		var tools datasource.Reader
 		defer tools.TidyAll(ctx, s.Run)
-		file, state, err := tools.HoldState(ctx, s.Sources(), candidates[0], want.At, limit)
+		file, state, err := tools.HoldState(ctx, s.Sources(), candidates[0].Window, want.At, limit)
 		if err == nil {
 			held = &ArchivedState{State: state, File: file.String()}
 		}
@@ -236,42 +233,63 @@ func (w ArchiveRequest) atObject(stored []archive.Stored) (ArchiveRequest, error
 	return w, nil
 }
 
-// candidates returns at least one span. With a zero Span, musterd selects the history or fails.
-func (w ArchiveRequest) candidates(spans []archive.Span) ([]archive.Span, error) {
-	if w.History != "" && len(spans) > 0 {
-		if spans = archive.Named(spans, w.History); len(spans) == 0 {
-			return nil, hint.Add(fmt.Errorf("the backup has no history %s", w.History), "muster backup list shows the histories")
-		}
+// resolve lists the snapshots, too, if the time is in the last seconds before a restore.
+func (w ArchiveRequest) resolve(ctx context.Context, cluster *inventory.Cluster, o Options, location catalog.Catalog) ([]catalog.Entry, error) {
+	want := catalog.Request{At: w.At, Timeline: w.History, MayChoose: w.Choose != nil}
+	if cluster.Backup != nil {
+		want.Interval = cluster.Backup.Every.Duration()
 	}
-	found := archive.Candidates(spans, w.At)
-	switch {
-	case len(found) == 1 || len(found) > 1 && w.Choose != nil:
-		return found, nil
-	case w.History == "" || len(spans) == 0:
-		return []archive.Span{{}}, nil
-	case len(found) == 0:
-		return spans[:1], nil
+	found, err := location.Resolve(want)
+	if !slices.ContainsFunc(found, func(e catalog.Entry) bool { return location.EndsBefore(e, w.At) }) {
+		return found, err
 	}
-	var names []string
-	for _, s := range found {
-		names = append(names, s.Name())
+	all, _ := listSnapshots(ctx, cluster, o)
+	for _, u := range all.Unread {
+		text := fmt.Sprintf("the snapshots of %s cannot be read, and may contain the last seconds before the restore: %v", u.Place.Name, u.Err)
+		o.withDefaults().Reporter.Report(engine.Event{Time: time.Now(), Kind: engine.Warning, Step: "snapshot", Text: text})
 	}
-	return nil, hint.Add(fmt.Errorf("several histories belong to %s", w.History), "pass one of these to --history: "+strings.Join(names, ", "))
+	return all.WithLocation(w.Place.URL, location.Windows(), nil).Resolve(want)
 }
 
-func saveState(ctx context.Context, r archive.Reader, span archive.Span, at time.Time, dir string) ArchivedState {
-	saved, err := download(ctx, r, span, at, dir)
-	if err != nil {
-		state := archive.State{Cluster: span.Cluster, History: span.Name(), Time: span.To, Index: span.Index, Revision: span.Revision}
-		return ArchivedState{State: state, Problem: err.Error(), err: err}
+// copySnapshot saves a snapshot of the catalog in a file, without encryption.
+func copySnapshot(ctx context.Context, cluster *inventory.Cluster, o Options, e catalog.Entry, identity, file string) (_ *archive.State, err error) {
+	from := e.Name
+	if e.Place.Kind == catalog.Host {
+		if from, err = FetchSnapshot(ctx, cluster, o, e.Place.Name, strings.TrimPrefix(e.Name, e.Place.Name+":")); err != nil {
+			return nil, err
+		}
 	}
+	plain, remove, err := snapshot.Decrypted(ctx, from, identity)
+	if err != nil {
+		return nil, err
+	}
+	defer remove()
+	in, err := os.Open(plain)
+	if err != nil {
+		return nil, err
+	}
+	defer in.Close()
+	state := &archive.State{Cluster: e.Cluster, History: e.Timeline, Time: e.Time, Revision: e.Revision, Periodic: true}
+	return state, durable.WriteFile(file, 0o600, func(w io.Writer) error {
+		_, err := io.Copy(w, in)
+		return err
+	})
+}
+
+func saveState(ctx context.Context, e catalog.Entry, dir string, save func(file string) (*archive.State, error)) ArchivedState {
+	saved, err := download(ctx, dir, save)
+	if err != nil {
+		state := archive.State{Cluster: e.Cluster, History: e.Timeline, Time: e.Time, Index: e.Index, Revision: e.Window.Revision}
+		saved = ArchivedState{State: state, Problem: err.Error(), err: err}
+	}
+	saved.Snapshot = e.Name
 	return saved
 }
 
 // abandoned is the age at which an incomplete download is that of a run which was killed.
 const abandoned = 24 * time.Hour
 
-func download(ctx context.Context, r archive.Reader, span archive.Span, at time.Time, dir string) (ArchivedState, error) {
+func download(ctx context.Context, dir string, save func(file string) (*archive.State, error)) (ArchivedState, error) {
 	const prefix = ".incoming-"
 	entries, _ := os.ReadDir(dir) // scratch.Dir reports what is wrong with it
 	for _, e := range slices.DeleteFunc(entries, func(e os.DirEntry) bool { return !strings.HasPrefix(e.Name(), prefix) }) {
@@ -285,7 +303,7 @@ func download(ctx context.Context, r archive.Reader, span archive.Span, at time.
 	}
 	defer remove()
 	incoming := filepath.Join(work, "state.db")
-	state, err := r.SaveOf(ctx, span, at, incoming)
+	state, err := save(incoming)
 	if err != nil {
 		return ArchivedState{}, err
 	}

@@ -1,19 +1,15 @@
 package provision
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"muster/provision/archive"
 	"muster/provision/hint"
-	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/collector"
-	"muster/provision/internal/step/datasource"
+	"muster/provision/internal/catalog"
 	"muster/provision/inventory"
 	"muster/provision/snapshot"
 )
@@ -33,6 +29,9 @@ type Backups struct {
 	ClusterID string
 	// Unread has an error for each place that cannot be read.
 	Unread []UnreadPlace
+
+	// others marks the paths of the snapshots that are no backup of the present cluster.
+	others map[string]bool
 }
 
 // UnreadPlace is the workstation, a host, or the URL of the backup location.
@@ -43,94 +42,69 @@ type UnreadPlace struct {
 
 // ListBackups reads the workstation, the hosts and a backup location, unless its URL is empty.
 func ListBackups(ctx context.Context, cluster *inventory.Cluster, o Options, place archive.Place) *Backups {
-	all := &Backups{}
-	var location error
+	var location catalog.Catalog
+	var stored []archive.Stored
 	var reading sync.WaitGroup
 	if place.URL != "" {
-		reading.Go(func() { location = all.readLocation(ctx, cluster, o, place) })
+		reading.Go(func() { location, stored = readLocation(ctx, cluster, o, place) })
 	}
-	var err error
-	if all.Saved, all.Automatic, err = collector.WorkstationSnapshots(cluster, BackupDir(cluster)); err != nil {
-		all.Unread = append(all.Unread, UnreadPlace{"this workstation", err})
-	}
-	all.readHosts(ctx, cluster, o)
-	all.ClusterID = cmp.Or(all.ClusterID, collector.ReadLedger(cluster).Value.ClusterID)
-	if reading.Wait(); location != nil {
-		all.Unread = append(all.Unread, UnreadPlace{place.URL, location})
-	}
-	return all
-}
-
-func (b *Backups) readLocation(ctx context.Context, cluster *inventory.Cluster, o Options, place archive.Place) error {
-	err := withArchiveOf(ctx, cluster, o, place, func(r archive.Reader) error {
-		spans, stored, err := listArchive(ctx, cluster, r)
-		for _, s := range stored {
-			m := snapshot.Manifest{File: s.Name, Path: strings.TrimSuffix(place.URL, "/") + "/" + s.Name, Time: s.Time}
-			m.Size, m.Revision = s.Size, s.Revision
-			b.Stored = append(b.Stored, m)
-		}
-		if b.Spans = archive.Restorable(spans); len(b.Spans) < len(spans) {
-			b.Remains = &spans[len(spans)-1]
-		}
-		return err
-	})
-	if snapshot.Sort(b.Stored); errors.Is(err, datasource.ErrEmpty) {
-		return nil
-	}
-	return err
-}
-
-func (b *Backups) readHosts(ctx context.Context, cluster *inventory.Cluster, o Options) {
-	if !cluster.Backup.IsScheduled() {
-		return
-	}
-	o = o.withDefaults()
-	s, err := beginWithoutKeys("backup", cluster, o)
-	if err != nil {
-		b.Unread = append(b.Unread, UnreadPlace{"the hosts", err})
-		return
-	}
-	defer finish(s, o)
-	failed, found := reach(ctx, s.Run), make([][]collector.Snapshot, len(s.Hosts))
-	var reading sync.WaitGroup
-	for i, h := range s.Hosts {
-		reading.Go(func() {
-			read := collector.ReadScheduled(ctx, cluster, collector.TargetHost(h))
-			if found[i], failed[i] = read.Value, cmp.Or(failed[i], read.Err()); failed[i] == nil && len(found[i]) > 0 {
-				_ = converge.ReadFactsWithoutBinaries(ctx, h) // the ledger has the ID of the cluster, too
-			}
-		})
-	}
+	all, current := listSnapshots(ctx, cluster, o)
 	reading.Wait()
-	var joined time.Time
-	for i, h := range s.Hosts {
-		if failed[i] != nil {
-			b.Unread = append(b.Unread, UnreadPlace{h.Name, failed[i]})
-		}
-		if record := h.Facts.Record; record.ClusterID != "" && !record.Joined.Before(joined) { // a host may have missed a restore
-			b.ClusterID, joined = record.ClusterID, record.Joined
+	b := backupsOf(catalog.Catalog{Entries: append(all.Entries, location.Entries...), Unread: append(all.Unread, location.Unread...)}, current)
+	for _, s := range stored {
+		m := snapshot.Manifest{File: s.Name, Path: strings.TrimSuffix(place.URL, "/") + "/" + s.Name, Time: s.Time}
+		m.Size, m.Revision = s.Size, s.Revision
+		b.Stored = append(b.Stored, m)
+	}
+	snapshot.Sort(b.Stored)
+	return b
+}
+
+// backupsOf sorts a catalog into the lists.
+func backupsOf(all catalog.Catalog, current catalog.Cluster) *Backups {
+	b := &Backups{ClusterID: current.ID, Spans: all.Restorable().Windows(), others: map[string]bool{}}
+	own := all.Current(current).Entries
+	shared := map[string]bool{} // hosts can share the directory
+	for _, e := range all.Entries {
+		b.others[e.Name] = !slices.ContainsFunc(own, func(own catalog.Entry) bool { return own.Name == e.Name })
+		switch file := e.Manifest.Member + "/" + e.Manifest.File; {
+		case e.Window.Remains:
+			b.Remains = &e.Window
+		case e.Place.Kind == catalog.Host && !shared[file]:
+			b.Scheduled, shared[file] = append(b.Scheduled, e.Manifest), true
+		case e.Automatic:
+			b.Automatic = append(b.Automatic, e.Manifest)
+		case e.Place == catalog.Local:
+			b.Saved = append(b.Saved, e.Manifest)
 		}
 	}
-	b.Scheduled = collector.OnHosts(found...)
+	for _, list := range [][]snapshot.Manifest{b.Saved, b.Automatic, b.Scheduled} {
+		snapshot.Sort(list)
+	}
+	for _, u := range all.Unread {
+		b.Unread = append(b.Unread, UnreadPlace{u.Place.Name, u.Err})
+	}
+	return b
 }
 
 // NewestSnapshot returns the snapshot of the present history with the most writes, outside the backup location.
 // Among equal ones it prefers one on the workstation.
 func (b *Backups) NewestSnapshot() (snapshot.Manifest, error) {
-	all := slices.Concat(b.Saved, b.Automatic, b.Scheduled)
-	present := slices.DeleteFunc(slices.Clone(all), func(m snapshot.Manifest) bool { return b.ClusterID != "" && m.ClusterID != b.ClusterID })
-	if len(present) == 0 {
-		cause := "there is no backup"
-		if len(all) > 0 {
-			cause = "all snapshots are of another history than the present one"
-		}
-		return snapshot.Manifest{}, hint.Add(errors.New(cause), "save one with muster backup, or pass one that muster backup list shows")
+	var all catalog.Catalog
+	for _, m := range slices.Concat(b.Saved, b.Automatic) {
+		all = all.With(catalog.Local, []catalog.Entry{catalog.OfSnapshot(m)}, nil)
 	}
-	// Revisions alone would mislead after a cluster was created again with the same ID.
-	newest := slices.MaxFunc(present, func(x, y snapshot.Manifest) int {
-		return cmp.Or(x.Time.Compare(y.Time), cmp.Compare(x.Revision, y.Revision))
-	})
-	return present[slices.IndexFunc(present, func(m snapshot.Manifest) bool {
-		return m.Revision == newest.Revision && m.Hash == newest.Hash
-	})], nil
+	for _, m := range b.Scheduled {
+		host, _, _ := strings.Cut(m.Path, ":")
+		all = all.With(catalog.Place{Kind: catalog.Host, Name: host}, []catalog.Entry{catalog.OfSnapshot(m)}, nil)
+	}
+	newest, found := all.Current(catalog.Cluster{ID: b.ClusterID}).Where(func(e catalog.Entry) bool { return !b.others[e.Name] }).Newest()
+	if found {
+		return newest.Manifest, nil
+	}
+	cause := "there is no backup"
+	if len(all.Entries) > 0 {
+		cause = "all snapshots are of another history than the present one"
+	}
+	return snapshot.Manifest{}, hint.Add(errors.New(cause), "save one with muster backup, or pass one that muster backup list shows")
 }

@@ -10,9 +10,10 @@ import (
 	"slices"
 	"time"
 
+	"muster/provision/archive"
 	"muster/provision/hint"
+	"muster/provision/internal/catalog"
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/collector"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/step/datasource"
 	"muster/provision/internal/workstation"
@@ -40,8 +41,8 @@ type AutomaticSnapshot struct {
 // AutomaticSnapshots returns the snapshots that apply, restore, recover and other operations have
 // saved on the workstation, the newest first.
 func AutomaticSnapshots(cluster *inventory.Cluster) ([]AutomaticSnapshot, error) {
-	_, automatic, err := collector.WorkstationSnapshots(cluster, BackupDir(cluster))
-	return Briefly(automatic), err
+	entries, err := workstation.Snapshots(cluster, BackupDir(cluster))
+	return Briefly(backupsOf(catalog.Catalog{Entries: entries}, catalog.Cluster{}).Automatic), err
 }
 
 // Briefly returns the short form of snapshots. It is never nil.
@@ -98,11 +99,12 @@ func warnOfClearSnapshots(s *converge.State) {
 // Their paths have the form HOST:PATH. The error names the hosts that could not be read, and comes with
 // the snapshots of the others.
 func ScheduledSnapshots(ctx context.Context, cluster *inventory.Cluster, o Options) ([]AutomaticSnapshot, error) {
-	var all Backups
-	all.readHosts(ctx, cluster, o)
+	all := ListBackups(ctx, cluster, o, archive.Place{})
 	var failed []error
 	for _, unread := range all.Unread {
-		failed = append(failed, unread.Err)
+		if unread.Place != catalog.Local.Name {
+			failed = append(failed, unread.Err)
+		}
 	}
 	return Briefly(all.Scheduled), errors.Join(failed...)
 }

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"muster/kvserver/report"
-	"muster/provision/archive"
 	"muster/provision/hint"
+	"muster/provision/internal/catalog"
 	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
@@ -226,7 +226,7 @@ func refuseExisted(o Options, s *converge.State, seen *collector.Result) error {
 	}
 	f, existed := seen.Findings.Having(diagnosis.Existed).First()
 	if !existed {
-		warnOfReset(s, archive.Restorable(seen.Spans()))
+		warnOfReset(s, seen.Catalog().Restorable())
 		if err := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Create}, seen.Observation); err != nil {
 			return engine.Local(err)
 		}
@@ -266,16 +266,15 @@ func refuseCertified(s *converge.State, seen *collector.Result) error {
 }
 
 // warnOfReset names the way back to the data that a reset has deleted, if the backup location shows such data.
-func warnOfReset(s *converge.State, spans []archive.Span) {
-	if len(spans) == 0 {
+func warnOfReset(s *converge.State, all catalog.Catalog) {
+	windows := all.Windows()
+	if len(windows) == 0 {
 		return
 	}
-	last := spans[len(spans)-1]
+	last := windows[len(windows)-1]
 	command := "restore --history " + last.Name()
-	// The snapshot of the reset also has the writes of the last seconds. One of an earlier reset has none of this history.
-	saved, _ := snapshot.List(s.Members.BackupDir(beforeReset), s.Cluster.Name) // a colleague may have run the reset
-	if snapshot.Sort(saved); len(saved) > 0 && !saved[0].Time.Before(last.From.Truncate(time.Second)) {
-		command = snapshot.RestoreCommand(saved[0].Path)
+	if saved, found := all.Final(last).Newest(); found { // that of the reset also has the writes of the last seconds
+		command = snapshot.RestoreCommand(saved.Name)
 	}
 	cause := "the new cluster is empty; the continuous backup in " + s.Cluster.Backup.To + " has data from before the reset"
 	s.Report(engine.Warning, "history", "", cause+"; to bring that back instead, run muster "+command)

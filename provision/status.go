@@ -202,7 +202,7 @@ func statusOf(s *converge.State, found *collector.Result) *Status {
 	status.Verdict = &Verdict{Writes: string(v.Writes), Kubernetes: string(v.Kubernetes), Voters: v.Voters, Serving: v.Serving, MayFail: v.MayFail, Text: v.Text}
 	status.Operations = operationsOn(s.Hosts)
 	status.Backups = backupStatusOf(found)
-	status.Backups.addSnapshots(found, status.ClusterID)
+	status.Backups.addNewest(found)
 	return &status
 }
 

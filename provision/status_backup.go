@@ -1,11 +1,10 @@
 package provision
 
 import (
-	"cmp"
 	"path"
 	"time"
 
-	"muster/provision/archive"
+	"muster/provision/internal/catalog"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 )
@@ -31,40 +30,26 @@ type BackupStatus struct {
 	Unread []string `json:"unread,omitempty"`
 }
 
-// addSnapshots takes those of a cluster, whose ID is empty if no member answers.
-func (b *BackupStatus) addSnapshots(r *collector.Result, clusterID string) {
-	clusterID = cmp.Or(clusterID, r.Ledger.ClusterID)
-	note := func(newest *time.Time, at time.Time, of string) {
-		if (of == clusterID || clusterID == "") && at.After(*newest) {
-			*newest = at
+// addNewest takes the newest backup of the cluster in each kind of place.
+func (b *BackupStatus) addNewest(r *collector.Result) {
+	own := r.Catalog().Current(r.Records().Cluster())
+	newestIn := func(kind catalog.Kind) time.Time {
+		newest, _ := own.In(kind).Newest()
+		return newest.Time
+	}
+	b.OnHosts, b.OnWorkstation = newestIn(catalog.Host), newestIn(catalog.Workstation)
+	for _, u := range own.Unread {
+		if u.Place.Kind != catalog.Location {
+			b.Unread = append(b.Unread, u.Place.Name)
 		}
 	}
-	for i, h := range r.Hosts {
-		note(&b.OnHosts, h.Surroundings.Newest.Time, h.Surroundings.Newest.ClusterID)
-		for _, m := range h.Scheduled { // they are listed if the data is lost
-			note(&b.OnHosts, m.Time, m.ClusterID)
-		}
-		if read := r.Evidence.Hosts[i]; read.Settings.State != collector.Present && read.Scheduled.State != collector.Present {
-			b.Unread = append(b.Unread, h.Name)
+	if r.Backup != nil && b.Complete.IsZero() {
+		b.InLocation = newestIn(catalog.Location)
+		if r.Evidence.Store.State != collector.Present { // an empty location may only be unmounted
+			b.Unread = append(b.Unread, r.Backup.To)
 		}
 	}
-	for _, m := range r.Workstation.Snapshots {
-		note(&b.OnWorkstation, m.Time, m.ClusterID)
-	}
-	if r.Evidence.Snapshots.State == collector.Failed {
-		b.Unread = append(b.Unread, "this workstation")
-	}
-	to := r.Evidence.Setup.BackupTo
-	if to != "" && b.Complete.IsZero() {
-		for _, span := range archive.Restorable(r.Spans()) {
-			note(&b.InLocation, span.To, span.Cluster)
-		}
-		// An empty location may only be unmounted.
-		if r.Evidence.Store.State != collector.Present {
-			b.Unread = append(b.Unread, to)
-		}
-	}
-	if path.IsAbs(to) && (len(r.Hosts) == 1 || len(r.Findings.With(diagnosis.BackupNotShared)) > 0) {
+	if to := r.Evidence.Setup.BackupTo; path.IsAbs(to) && (len(r.Hosts) == 1 || len(r.Findings.With(diagnosis.BackupNotShared)) > 0) {
 		b.Directory = to
 	}
 }

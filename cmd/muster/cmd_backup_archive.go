@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -34,6 +35,10 @@ func printLastWrite(w io.Writer, source backups.Source, state *provision.Archive
 		if source.At != "" {
 			of = "the state at " + source.At
 		}
+		if state.Snapshot != "" {
+			printLastSeconds(w, of, state)
+			return
+		}
 		if state.Periodic {
 			fmt.Fprintf(w, "%s is the snapshot of %s%s, with revision %d; it lacks all later writes\n",
 				of, state.Time.Local().Format(timeFormat+"Z07:00"), agoText(time.Since(state.Time)), state.Revision)
@@ -44,6 +49,14 @@ func printLastWrite(w io.Writer, source backups.Source, state *provision.Archive
 			fmt.Fprintf(w, "note: %s is after the newest state of the backup, so that state is used\n", source.At)
 		}
 	}
+}
+
+// printLastSeconds names the way to the earlier state, because the snapshot may contain the mistake that the operator wants to undo.
+func printLastSeconds(w io.Writer, of string, state *provision.ArchivedState) {
+	end := slices.MaxFunc(state.Spans, func(a, b archive.Span) int { return a.To.Compare(b.To) }).To
+	fmt.Fprintf(w, "%s comes from %s (revision %d), because the backup location lacks the last writes before a restore\n", of, state.Snapshot, state.Revision)
+	fmt.Fprintf(w, "warning: that snapshot contains all writes until %s; for the last state in the backup location, use the time %s\n",
+		zoned(state.Time), end.UTC().Format(time.RFC3339Nano))
 }
 
 // chooseHistory shows the histories that could be meant, and asks for one.

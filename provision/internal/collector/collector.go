@@ -9,6 +9,7 @@ import (
 	"muster/kvserver/report"
 	"muster/pki"
 	"muster/provision/archive"
+	"muster/provision/internal/catalog"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/workstation"
 )
@@ -23,7 +24,7 @@ type Evidence struct {
 	Certificates Reading[Certificates]       `json:",omitzero"`
 	Copies       Reading[[]pki.Copy]         `json:",omitzero"`
 	Ledger       Reading[workstation.Ledger] `json:",omitzero"`
-	Snapshots    Reading[[]Snapshot]         `json:",omitzero"`
+	Snapshots    Reading[[]catalog.Entry]    `json:",omitzero"`
 	Store        Reading[[]archive.Span]     `json:",omitzero"`
 	Outsiders    []Outsider                  `json:",omitzero"`
 	Former       []Former                    `json:",omitzero"`
@@ -93,7 +94,7 @@ type HostReadings struct {
 	// SnapshotLog is the command that shows why the last scheduled snapshot has failed.
 	SnapshotLog Reading[string]              `json:",omitzero"`
 	Sent        Reading[report.Sent]         `json:",omitzero"`
-	Scheduled   Reading[[]Snapshot]          `json:",omitzero"`
+	Scheduled   Reading[[]catalog.Entry]     `json:",omitzero"`
 	BackupDir   Reading[diagnosis.BackupDir] `json:",omitzero"`
 	Data        Reading[Data]                `json:",omitzero"`
 }

@@ -25,6 +25,7 @@ func (e Evidence) observe() *Result {
 		}
 		r.KubernetesKeys = append(r.KubernetesKeys, c.Keys.Value...)
 	}
+	r.Snapshots = e.snapshots(HostReadings.earlierSnapshots)
 	r.useWorkstation()
 	r.useHeld()
 	r.listMembers()
@@ -115,7 +116,7 @@ func (e Evidence) host(of HostReadings) diagnosis.Host {
 	if program := of.Log.Value.MissingProgram; program != "" { // no restart can help it
 		h.Installed, h.Started, h.UnitState = false, false, "without its binary "+program
 	}
-	h.SnapshotLog, h.Scheduled = of.SnapshotLog.Value, manifests(of.Scheduled.Value)
+	h.SnapshotLog = of.SnapshotLog.Value
 	h.Data, h.DataError, h.BackupDir = of.Data.Value.Found, of.Data.Value.Unusable, of.BackupDir
 	return h
 }

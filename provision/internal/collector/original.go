@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"muster/provision/archive"
 	"muster/provision/internal/diagnosis"
@@ -58,7 +57,7 @@ func originalOf(span archive.Span) diagnosis.Original {
 // foreignEnds returns the ends of the histories in the backup that may be those of an original.
 func (c *reader) foreignEnds() []archive.Span {
 	seen := c.observe()
-	return slices.DeleteFunc(archive.Candidates(seen.Spans(), time.Time{}), func(span archive.Span) bool {
+	return slices.DeleteFunc(seen.Catalog().Ends().Windows(), func(span archive.Span) bool {
 		return !c.apartFrom(span.Cluster) || slices.Contains(seen.Ledger.Replaced, span.Cluster)
 	})
 }

@@ -13,6 +13,7 @@ import (
 
 	"muster/kvserver/report"
 	"muster/provision/hint"
+	"muster/provision/internal/catalog"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/etcd/etcdconfig"
 	"muster/provision/internal/host/desired"
@@ -28,6 +29,8 @@ type Settings struct {
 	// Stale reports a process with other flags than a restart would give it.
 	Stale        bool                   `json:",omitzero"`
 	Surroundings diagnosis.Surroundings `json:",omitzero"`
+	// Snapshots are listed in the same session.
+	Snapshots Reading[[]catalog.Entry] `json:",omitzero"`
 
 	// command and variables are those of the next start, with the drop-ins.
 	command, variables []string
@@ -54,7 +57,7 @@ func readSettings(ctx context.Context, cluster *inventory.Cluster, h *Host, tria
 		next = live
 	}
 	out, err := h.run(ctx, remote.Command{
-		Label: "read the settings of the member", Functions: tryStartFunction + diskroom.KubeletFunctions, Args: args,
+		Label: "read the settings of the member", Functions: tryStartFunction + listFunction + diskroom.KubeletFunctions, Args: args,
 		Script: trialScript(h, next) + imageRulesScript(h) + diskroom.EvictionScript + surroundingsScript + settingsScript,
 	})
 	if err != nil {
@@ -78,7 +81,8 @@ func readSettings(ctx context.Context, cluster *inventory.Cluster, h *Host, tria
 		*trial = retryStart(ctx, h, next, s.variables)
 	}
 	s.command, s.variables, s.Edited = nil, nil, isEdited(next, wanted)
-	s.Stale, s.Surroundings = s.Stale && !unit.IsPod(), parseSurroundings(around, cluster.Backup, h)
+	snapshots, bytes := snapshotsIn(around, cluster, h)
+	s.Stale, s.Snapshots, s.Surroundings = s.Stale && !unit.IsPod(), snapshots, parseSurroundings(around, cluster.Backup, h, bytes)
 	return s, s.findOtherData(ctx, h)
 }
 

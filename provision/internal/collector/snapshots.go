@@ -2,110 +2,101 @@ package collector
 
 import (
 	"context"
+	_ "embed"
 	"encoding/json"
-	"errors"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"slices"
+	"fmt"
+	"path"
 	"strings"
+	"time"
 
-	"muster/provision/internal/workstation"
+	"muster/provision/internal/catalog"
 	"muster/provision/inventory"
 	"muster/provision/remote"
 	"muster/provision/snapshot"
 )
 
-// Snapshot is a manifest with the place of its file, which is HOST:PATH for a file on a host.
-type Snapshot struct {
-	snapshot.Manifest
-	Place string
+// listFunction is the only script that lists the snapshots on a host.
+//
+//go:embed scripts/snapshots.sh
+var listFunction string
+
+// SnapshotNames follows the name of the cluster. It matches no snapshot of a cluster with a longer name.
+const SnapshotNames = "-????????T??????Z-r*"
+
+// SnapshotFile is a file in the snapshot directory of a host.
+type SnapshotFile struct {
+	Path string
+	// Size and Written are zero for a manifest.
+	Size    int64
+	Written time.Time
+	// Manifest is the content of the file, or of the manifest beside it. It is nil if there is none, and zero if it is damaged.
+	Manifest *snapshot.Manifest
 }
 
-func manifests(all []Snapshot) (found []snapshot.Manifest) {
-	for _, s := range all {
-		s.Path = s.Place
-		found = append(found, s.Manifest)
-	}
-	return found
+// IsScheduled reports whether the file has the name of a scheduled snapshot of a cluster, or of its manifest.
+func (f SnapshotFile) IsScheduled(cluster string) bool {
+	matches, _ := path.Match(cluster+SnapshotNames, path.Base(f.Path)) // the pattern is valid
+	return matches
 }
 
-// OnHosts joins the scheduled snapshots of hosts, the newest first. One in a shared directory is listed once.
-func OnHosts(ofHosts ...[]Snapshot) []snapshot.Manifest {
-	seen := map[string]bool{}
-	all := slices.DeleteFunc(manifests(slices.Concat(ofHosts...)), func(m snapshot.Manifest) bool {
-		again := seen[m.Member+"/"+m.File]
-		seen[m.Member+"/"+m.File] = true
-		return again
-	})
-	snapshot.Sort(all)
-	return all
-}
-
-// WorkstationSnapshots returns those of muster backup in a directory, and those that operations have saved before a
-// change, each the newest first. A folder that cannot be read hides no other.
-func WorkstationSnapshots(cluster *inventory.Cluster, dir string) (saved, automatic []snapshot.Manifest, err error) {
-	root := workstation.BackupsBesidePKI(cluster)
-	saved, unlisted := snapshot.List(dir, cluster.Name)
-	entries, unread := os.ReadDir(root)
-	failed := slices.DeleteFunc([]error{unlisted, unread}, func(err error) bool { return errors.Is(err, fs.ErrNotExist) })
-	for _, e := range entries {
-		if name := strings.TrimSuffix(e.Name(), ofCopy); !e.Type().IsRegular() && (name == "recover" || strings.HasPrefix(name, "before-")) {
-			found, err := workstation.Snapshots(filepath.Join(root, e.Name()), cluster.Name)
-			automatic, failed = append(automatic, found...), append(failed, err)
-		}
-	}
-	snapshot.Sort(automatic)
-	return saved, automatic, errors.Join(failed...)
-}
-
-// ofCopy ends the names of the folders of a copy of the cluster.
-const ofCopy = "-of-copy"
-
-// localSnapshots leaves out before-restore, whose states the operator has given up.
-func localSnapshots(cluster *inventory.Cluster) (found []Snapshot, err error) {
-	saved, automatic, err := WorkstationSnapshots(cluster, workstation.Dir(cluster))
-	if err != nil {
+// ListSnapshotFiles returns the files in a directory whose names begin with that of a cluster, also the hidden ones.
+func ListSnapshotFiles(ctx context.Context, host *remote.Host, dir, cluster string) ([]SnapshotFile, error) {
+	if err := needRoot(host); err != nil {
 		return nil, err
 	}
-	all := append(saved, slices.DeleteFunc(automatic, func(m snapshot.Manifest) bool {
-		name, isOfCopy := strings.CutSuffix(filepath.Base(filepath.Dir(m.Path)), ofCopy)
-		return isOfCopy != workstation.IsSeparate(cluster) || name == "before-restore"
-	})...)
-	snapshot.Sort(all)
-	for _, m := range all {
-		found = append(found, Snapshot{m, m.Path})
-	}
-	return found, nil
+	ctx, cancel := within(ctx, host.Limit(scriptTimeout)) // a file server may hang
+	defer cancel()
+	list := remote.Command{Label: "list the scheduled snapshots", Functions: listFunction, Script: `list_snapshots "$@"`, Args: []string{dir, cluster}}
+	result, err := host.Run(ctx, list)
+	return parseSnapshotFiles(result.Stdout, dir), err
 }
 
-// scheduledScript prints the manifests of the snapshots of cluster $2 in the directory $1.
-const scheduledScript = `[ ! -e "$1" ] || (cd "$1") || exit
-for file in "$1/$2"-*.json; do
-	[ -s "${file%.json}" ] || continue
-	printf '\nmuster manifest %s\n' "${file%.json}"
-	cat "$file" || [ ! -e "$file" ] || exit
-done`
+// parseSnapshotFiles skips the output of other scripts in the same session.
+func parseSnapshotFiles(output, dir string) (files []SnapshotFile) {
+	manifests := map[string]*snapshot.Manifest{}
+	for _, part := range strings.Split(output, "\nmuster ")[1:] {
+		title, text, _ := strings.Cut(part, "\n")
+		name, isFile := strings.CutPrefix(title, "file ")
+		if !isFile {
+			continue
+		}
+		f := SnapshotFile{Path: path.Join(dir, name)}
+		var seconds int64
+		if _, err := fmt.Sscan(text, &f.Size, &seconds); err == nil {
+			f.Written = time.Unix(seconds, 0)
+		} else if described, isManifest := strings.CutSuffix(f.Path, ".json"); isManifest {
+			manifests[described] = &snapshot.Manifest{}
+			_ = json.Unmarshal([]byte(text), manifests[described]) // as snapshot.List, the callers skip foreign files
+		}
+		files = append(files, f)
+	}
+	for i, f := range files {
+		files[i].Manifest = manifests[strings.TrimSuffix(f.Path, ".json")]
+	}
+	return files
+}
 
-// ReadScheduled lists the snapshots that the timer of a host has saved.
-func ReadScheduled(ctx context.Context, cluster *inventory.Cluster, h Host) Reading[[]Snapshot] {
-	if h.Want.Backup == nil {
-		return Reading[[]Snapshot]{}
-	}
-	if h.Remote == nil {
-		return readingOf[[]Snapshot](nil, h.Err)
-	}
-	if err := needRoot(h.Remote); err != nil {
-		return readingOf[[]Snapshot](nil, err)
-	}
-	out, err := h.run(ctx, remote.Command{Label: "list the scheduled snapshots", Script: scheduledScript, Args: []string{cluster.Backup.Directory, cluster.Name}})
-	var found []Snapshot
-	for _, part := range strings.Split(out, "\nmuster manifest ")[1:] {
-		file, text, _ := strings.Cut(part, "\n")
-		s := Snapshot{Place: h.Name + ":" + file}
-		if json.Unmarshal([]byte(text), &s.Manifest) == nil && s.Cluster == cluster.Name { // as snapshot.List, it skips foreign files
-			found = append(found, s)
+// entriesOf returns the complete snapshots of a cluster.
+func entriesOf(files []SnapshotFile, host, cluster string) (entries []catalog.Entry) {
+	for _, f := range files {
+		if f.Size > 0 && f.Manifest != nil && f.Manifest.Cluster == cluster {
+			f.Manifest.Path = host + ":" + f.Path
+			e := catalog.OfSnapshot(*f.Manifest)
+			e.Written = f.Written
+			entries = append(entries, e)
 		}
 	}
-	return readingOf(found, err)
+	return entries
+}
+
+// ReadScheduled lists the snapshots in the backup directory of a host.
+func ReadScheduled(ctx context.Context, cluster *inventory.Cluster, h Host) Reading[[]catalog.Entry] {
+	if h.Want.Backup == nil {
+		return Reading[[]catalog.Entry]{}
+	}
+	if h.Remote == nil {
+		return readingOf[[]catalog.Entry](nil, h.Err)
+	}
+	files, err := ListSnapshotFiles(ctx, h.Remote, cluster.Backup.Directory, cluster.Name)
+	return readingOf(entriesOf(files, h.Name, cluster.Name), err)
 }

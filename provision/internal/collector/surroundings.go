@@ -2,7 +2,7 @@ package collector
 
 import (
 	_ "embed"
-	"encoding/json"
+	"fmt"
 	"path"
 	"regexp"
 	"slices"
@@ -11,10 +11,10 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"muster/provision/internal/catalog"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/inventory"
 	"muster/provision/onhost/diskroom"
-	"muster/provision/snapshot"
 )
 
 // surroundingsScript tells whether the program $3 is missing, which other pods may be in the place of the
@@ -39,7 +39,26 @@ func surroundingsArgs(cluster *inventory.Cluster, h *Host, command []string) []s
 	return args
 }
 
-func parseSurroundings(output string, backup *inventory.Backup, h *Host) (s diagnosis.Surroundings) {
+// snapshotsIn returns the snapshots that surroundingsScript has listed, and the bytes of the scheduled ones.
+func snapshotsIn(output string, cluster *inventory.Cluster, h *Host) (_ Reading[[]catalog.Entry], bytes int64) {
+	if h.Want.Backup == nil {
+		return Reading[[]catalog.Entry]{}, 0
+	}
+	dir := h.Want.Backup.Directory.Path
+	if strings.Contains(output, "\nmuster unlisted\n") {
+		return readingOf[[]catalog.Entry](nil, fmt.Errorf("%s cannot be read", dir)), 0
+	}
+	files := parseSnapshotFiles(output, dir)
+	for _, f := range files {
+		if f.IsScheduled(cluster.Name) {
+			bytes += f.Size
+		}
+	}
+	return readingOf(entriesOf(files, h.Name, cluster.Name), nil), bytes
+}
+
+func parseSurroundings(output string, backup *inventory.Backup, h *Host, snapshotBytes int64) diagnosis.Surroundings {
+	s := diagnosis.Surroundings{SnapshotBytes: snapshotBytes}
 	ours := h.Facts.Files[h.unit().Path].Text
 	var kubelet string
 	var records []string
@@ -57,17 +76,6 @@ func parseSurroundings(output string, backup *inventory.Backup, h *Host) (s diag
 			if pod := podOf(text); pod != "" && pod == podOf(ours) {
 				s.Manifests = append(s.Manifests, name)
 				s.OtherPod = s.OtherPod || strings.TrimSpace(text) != strings.TrimSpace(ours)
-			}
-		case "snapshots":
-			for size := range strings.FieldsSeq(text) {
-				if bytes, err := strconv.ParseInt(size, 10, 64); err == nil {
-					s.SnapshotBytes += bytes
-				}
-			}
-		case "newest":
-			var m snapshot.Manifest
-			if json.Unmarshal([]byte(text), &m) == nil {
-				s.Newest = diagnosis.SavedSnapshot{Time: m.Time, ClusterID: m.ClusterID}
 			}
 		case "disk":
 			disk, known := parseDisk(name, text)

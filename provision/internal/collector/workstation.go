@@ -67,7 +67,8 @@ func (c *reader) readWorkstation(s Target) {
 	if c.cluster.SendsSnapshots() {
 		c.Setup.Periodic, c.Setup.BackupEvery = true, calendar.MaxGap(c.cluster.Backup.Schedule)
 	}
-	c.Ledger, c.Snapshots, c.Certificates = ReadLedger(c.cluster), readingOf(localSnapshots(c.cluster)), readingOf(c.readCertificates())
+	c.Ledger, c.Certificates = ReadLedger(c.cluster), readingOf(c.readCertificates())
+	c.Snapshots = readingOf(workstation.Snapshots(c.cluster, workstation.Dir(c.cluster)))
 	c.Copies = readingOf(c.o.PKI.Copies(c.Now))
 	c.Ledger.Value.UseHosts(s.Records())
 }
@@ -126,13 +127,13 @@ func (c *reader) readCertificates() (w Certificates, err error) {
 	return w, nil
 }
 
-// useWorkstation takes over the certificates, the snapshots, and the ledger unless that describes
+// useWorkstation takes over the certificates, and the ledger unless that describes
 // another cluster of the same name.
 func (r *Result) useWorkstation() {
 	e := r.Evidence
 	certs, known := e.Certificates.Value, e.Ledger.Value
 	r.Workstation = diagnosis.Workstation{
-		PKIDir: e.Setup.PKIDir, ExternalCA: e.Setup.ExternalCA, PKIError: e.Certificates.Error, Snapshots: manifests(e.Snapshots.Value),
+		PKIDir: e.Setup.PKIDir, ExternalCA: e.Setup.ExternalCA, PKIError: e.Certificates.Error,
 		CAs: certs.CAs, CAExpires: certs.CAExpires, ClientExpires: certs.ClientExpires, CanSign: certs.CanSign, NeedsKey: certs.NeedsKey,
 		Outdated: certs.Outdated, OutdatedHint: certs.OutdatedHint, Signer: certs.Signer, KeyElsewhere: e.Setup.KeyElsewhere, Exposure: e.Setup.Exposure,
 		RenewalAdvice: e.Setup.RenewalAdvice, Copies: e.Copies.Value, DeliversTo: e.Setup.DeliversTo, ExposedKeys: e.Setup.ExposedKeys,

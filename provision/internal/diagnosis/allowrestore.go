@@ -4,10 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"muster/kvserver/report"
-	"muster/provision/archive"
 )
 
 // Restored describes the snapshot of a restore.
@@ -39,7 +37,7 @@ func (d *diagnosis) signOfOriginal(snapshot Restored) string {
 		return unread
 	}
 	if b := d.Backup; b != nil {
-		if slices.ContainsFunc(archive.Candidates(b.Spans, time.Time{}), d.mayGoOn) {
+		if len(d.mayGoOn(d.location().Ends()).Entries) > 0 {
 			return "it has written to the backup location"
 		}
 		if b.ReadError != "" && d.Workstation.Deleted.IsZero() {

@@ -110,7 +110,7 @@ func TestDecisionNamesEveryLossBetweenBackups(t *testing.T) {
 		o.Backup = &Backup{Spans: []archive.Span{span}}
 		saved := snapshot.Manifest{Path: "s.db"}
 		saved.ClusterID, saved.Revision = "c1", truth["s.db"]
-		o.Workstation.Snapshots, o.Workstation.Revision, o.Workstation.Lineage = []snapshot.Manifest{saved}, saved.Revision, upTo(saved.Revision)
+		o.Snapshots, o.Workstation.Revision, o.Workstation.Lineage = onWorkstation(saved), saved.Revision, upTo(saved.Revision)
 
 		d := Rebuild(o, Request{})
 		for name, revision := range truth {
@@ -178,7 +178,7 @@ func TestLateHeadDoesNotMakeASnapshotLookNewer(t *testing.T) {
 	o.Backup = &Backup{Spans: []archive.Span{late}}
 	saved := snapshot.Manifest{Path: "s.db"}
 	saved.ClusterID, saved.Revision = "c1", 7
-	o.Workstation.Snapshots = []snapshot.Manifest{saved}
+	o.Snapshots = onWorkstation(saved)
 	if d := Rebuild(o, Request{}); d.Source.Kind != Continuous || !strings.Contains(strings.Join(d.Doubts, "; "), "s.db") {
 		t.Errorf("the source is %s, with the doubts %q", d.Source, d.Doubts)
 	}
@@ -199,7 +199,7 @@ func TestSnapshotOfUnknownOriginIsDoubted(t *testing.T) {
 		empties(&o.Hosts[0])
 		saved := snapshot.Manifest{Path: "s.db"}
 		saved.ClusterID, saved.Revision = cluster, 5000
-		o.Workstation.Snapshots = []snapshot.Manifest{saved}
+		o.Snapshots = onWorkstation(saved)
 		if what := Of(o)[0].What; strings.Contains(what, "may belong to another cluster") != doubted {
 			t.Errorf("a snapshot of cluster %q: %s", cluster, what)
 		}

@@ -11,6 +11,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"muster/provision/internal/catalog"
 )
 
 // Of returns the findings in the order in which to act on them. A cluster is healthy if all of
@@ -42,7 +44,7 @@ func (d *diagnosis) damage() {
 }
 
 func newDiagnosis(o Observation) *diagnosis {
-	d := &diagnosis{Observation: o}
+	d := &diagnosis{Observation: o, records: o.Records()}
 	for _, h := range o.Hosts {
 		state := dataOf(h)
 		file, _ := h.memberFile() // dataOf reports a damaged one
@@ -55,8 +57,9 @@ func newDiagnosis(o Observation) *diagnosis {
 
 type diagnosis struct {
 	Observation
-	hosts []host
-	found Findings
+	hosts   []host
+	records catalog.Records
+	found   Findings
 	// rebuilding reports that only recover or restore can help.
 	rebuilding bool
 	// askedAPIServers reports that no other finding has hidden the rule on the kube-apiservers.

@@ -8,6 +8,7 @@ import (
 
 	"muster/kvserver/report"
 	"muster/provision/archive"
+	"muster/provision/internal/catalog"
 	"muster/provision/snapshot"
 )
 
@@ -62,6 +63,14 @@ func setBackTo(revision int64) func(*Host) {
 }
 
 type accident func(*Observation)
+
+func onWorkstation(saved snapshot.Manifest) catalog.Catalog {
+	return catalog.Catalog{}.With(catalog.Local, []catalog.Entry{catalog.OfSnapshot(saved)}, nil)
+}
+
+func saves(path string) accident {
+	return func(o *Observation) { o.Snapshots = onWorkstation(snapshot.Manifest{Path: path}) }
+}
 
 // on changes the hosts whose names are in a text.
 func on(names string, change func(*Host)) accident {
@@ -184,7 +193,7 @@ func TestFindings(t *testing.T) {
 			"cluster majority-lost: recover (backup-store) blocks"},
 		"majority moved, store down": {3, []accident{on("abc", waits), on("bc", move), backup(func(b *Backup) { b.ReadError = "connection refused" })},
 			"cluster address-changed: recover (backup-store) blocks"},
-		"all lost, backup unusable": {3, []accident{on("abc", empties), backup(func(b *Backup) { b.Spans = nil }), workstation(func(w *Workstation) { w.Snapshots = []snapshot.Manifest{{Path: "s.db"}} })},
+		"all lost, backup unusable": {3, []accident{on("abc", empties), backup(func(b *Backup) { b.Spans = nil }), saves("s.db")},
 			"cluster data-lost: restore s.db blocks"},
 		"all lost, backup without snapshot": {3, []accident{on("abc", isNew), backup(losesSnapshots), workstation(forgets)},
 			"cluster data-lost: restore FILE (snapshot) blocks"},
@@ -192,7 +201,7 @@ func TestFindings(t *testing.T) {
 			workstation(func(w *Workstation) { w.Deleted = now })}, "cluster not-installed: apply"},
 		"created again beside a backup without snapshot": {1, []accident{backup(losesSnapshots), workstation(forgets),
 			on("a", func(h *Host) { h.Member.Lineage.ID = 2 })}, ""},
-		"all lost, with snapshot": {1, []accident{on("a", empties), workstation(func(w *Workstation) { w.Snapshots = []snapshot.Manifest{{Path: "my backups/s.db"}} })},
+		"all lost, with snapshot": {1, []accident{on("a", empties), saves("my backups/s.db")},
 			"cluster data-lost: restore 'my backups/s.db' blocks"},
 		"restore interrupted": {3, []accident{on("abc", empties), on("a", func(h *Host) { h.Interrupted = Command{Verb: Restore} })}, "cluster interrupted: restore"},
 

@@ -3,7 +3,6 @@ package diagnosis
 import (
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/dustin/go-humanize"
 
@@ -14,12 +13,6 @@ import (
 type SnapshotRoom struct {
 	diskroom.Room
 	Dir string
-}
-
-// SavedSnapshot says of which cluster a snapshot is, and of when.
-type SavedSnapshot struct {
-	Time      time.Time
-	ClusterID string
 }
 
 // Pressure is a disk on which muster has files, and which a kubelet watches.

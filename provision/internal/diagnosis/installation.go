@@ -33,9 +33,7 @@ type Surroundings struct {
 	// SnapshotBytes is the size of the scheduled snapshots, and SnapshotRoom their disk if that is known.
 	SnapshotBytes int64         `json:",omitzero"`
 	SnapshotRoom  *SnapshotRoom `json:",omitzero"`
-	// Newest is the last of those snapshots.
-	Newest   SavedSnapshot `json:",omitzero"`
-	Pressure []Pressure    `json:",omitzero"`
+	Pressure      []Pressure    `json:",omitzero"`
 }
 
 // FileSystem is the one that has Dir.

@@ -6,7 +6,7 @@ import (
 	"muster/kvserver/report"
 	"muster/pki"
 	"muster/provision/archive"
-	"muster/provision/snapshot"
+	"muster/provision/internal/catalog"
 )
 
 // Observation is what was seen of a cluster at one time. IDs are hexadecimal.
@@ -36,6 +36,8 @@ type Observation struct {
 	Disagreement string
 	// Backup is nil if the inventory has no continuous backup.
 	Backup *Backup
+	// Snapshots are those on the workstation, and those on the hosts if a finding depends on them.
+	Snapshots catalog.Catalog
 	// LeftBehind are the members of replaced clusters that still answer.
 	LeftBehind []LeftBehind
 	// Largest is nil unless the quota is almost full, and the keys could be counted.
@@ -131,8 +133,6 @@ type Workstation struct {
 	Elsewhere []string
 	// Replaced are the IDs of the clusters that restores have replaced.
 	Replaced []string
-	// Snapshots are those of muster backup and of other operations, the newest first.
-	Snapshots []snapshot.Manifest
 }
 
 // Host is one host of the inventory.
@@ -214,9 +214,7 @@ type Host struct {
 	Free, DiskBytes int64 // of the disk of the data; DiskBytes is 0 if they are unknown
 	// SnapshotLog is the command that shows why the last scheduled snapshot has failed, if it has.
 	SnapshotLog string
-	// Scheduled are the snapshots on the host, if they were read. Their paths begin with "HOST:".
-	Scheduled []snapshot.Manifest
-	BackupDir Reading[BackupDir] `json:",omitzero"`
+	BackupDir   Reading[BackupDir] `json:",omitzero"`
 	// Joined is when the IDs were recorded; zero for older releases.
 	Joined time.Time
 	// Restarts counts the starts by systemd or the kubelet. Crash is the reason of the last one, if that was recent.

@@ -68,16 +68,7 @@ func byCompleteness(a, b Source) int {
 	return cmp.Or(cmp.Compare(b.Data.Term, a.Data.Term), cmp.Compare(b.Data.Index, a.Data.Index))
 }
 
-// replaced reports whether a restore has replaced a cluster. A cluster that is created again has the
-// ID of the first one, so the record of a cluster that has ended itself does not count.
-func (d *diagnosis) replaced(cluster string) bool {
-	ended := func(id string) bool {
-		return id != d.Workstation.ClusterID && slices.Contains(d.Workstation.Replaced, id)
-	}
-	return cluster != "" && (ended(cluster) || slices.ContainsFunc(d.hosts, func(h host) bool {
-		return !h.Unfinished.NoHistory && h.ClusterID != cluster && !ended(h.ClusterID) && slices.Contains(h.Replaces, cluster)
-	}))
-}
+func (d *diagnosis) replaced(cluster string) bool { return d.records.Replaced(cluster) }
 
 // sources returns all sources of this cluster, in the order of preference.
 func (d *diagnosis) sources(from string) (all []Source) {

@@ -254,6 +254,9 @@ func (s Source) Prepare(ctx context.Context, cluster *inventory.Cluster, o provi
 	how.Source = provision.RestoreSource{
 		Place: want.Place.URL, History: state.History, Index: state.Index, ClusterID: state.Cluster, Time: state.Time, Request: request,
 	}
+	if state.Snapshot != "" {
+		how.Source.Place = ""
+	}
 	return state, nil
 }
 

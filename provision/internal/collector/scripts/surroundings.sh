@@ -7,13 +7,7 @@
 		fi
 	done
 	shift 4
-	if [ -n "${4-}" ]; then
-		printf '\nmuster snapshots\n'
-		stat -c %s -- "$4/$1"-????????T??????Z-r*.db "$4/$1"-????????T??????Z-r*.db.age 2>/dev/null
-		newest=
-		for file in "$4/$1"-????????T??????Z-r*.json; do [ ! -s "${file%.json}" ] || newest=$file; done
-		[ -z "$newest" ] || { printf '\nmuster newest\n' && cat "$newest" 2>/dev/null; }
-	fi
+	[ -z "${4-}" ] || list_snapshots "$4" "$1" 2>/dev/null || printf '\nmuster unlisted\n'
 	shift
 	for dir in "$@"; do
 		printf '\nmuster disk %s\n' "$dir"

@@ -1,12 +1,14 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
 	"strings"
 	"time"
 
+	"muster/provision/internal/catalog"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/planning"
@@ -16,15 +18,6 @@ import (
 
 // snapshotGrace covers the timeout of the backup unit, and a change to winter time.
 const snapshotGrace = 2 * time.Hour
-
-// snapshotTimesScript prints lines "KIND SECONDS", by the clock of the host. Arguments: directory,
-// cluster, backup units.
-const snapshotTimesScript = `for file in "$1/$2"-????????T??????Z-r*.db "$1/$2"-????????T??????Z-r*.db.age; do
-	[ ! -s "$file" ] || stat -c 'saved %Y' -- "$file" || true
-done
-shift 2
-echo "now $(date +%s)"
-stat -c 'scheduled %Y' -- "$@"`
 
 // scheduledSnapshots finds a host that lacks a snapshot which was due after its backup units were written.
 func (d *doctor) scheduledSnapshots(ctx context.Context, h *engine.Host) {
@@ -37,36 +30,49 @@ func (d *doctor) scheduledSnapshots(ctx context.Context, h *engine.Host) {
 		d.warn(diagnosis.NotChecked, h.Name, fmt.Sprintf("cannot tell when a snapshot is overdue with the schedule %q", b.Schedule), "check the age of the files in "+b.Directory)
 		return
 	}
-	args := []string{b.Directory, d.run.Cluster.Name}
-	for _, file := range h.Want.Backup.Files {
-		args = append(args, file.Path)
-	}
-	result, err := h.Remote.Run(ctx, remote.Command{Label: "list the scheduled snapshots", Script: snapshotTimesScript, Args: args})
-	if err != nil {
+	saved, unread := lastWritten(d.status.Catalog(), h.Name)
+	now, scheduled, err := scheduleTimes(ctx, h)
+	if err := cmp.Or(unread, err); err != nil {
 		d.findError(diagnosis.NotChecked, h.Name, "cannot check the scheduled snapshots: ", err)
 		return
 	}
-	latest := latestTimes(result.Stdout)
-	due := latest["now"].Add(-gap - snapshotGrace)
-	if latest["scheduled"].After(due) || latest["saved"].After(due) {
-		return
-	}
 	fix := fmt.Sprintf("run muster exec %s -- systemctl restart %s", h.Name, unit) // start would wait for the retry of a failed one
-	if saved, found := latest["saved"]; found {
-		d.find(diagnosis.SnapshotOld, h.Name, fmt.Sprintf("the newest snapshot in %s is from %s, but the schedule is %q", b.Directory, saved.Format(time.RFC3339), b.Schedule), fix)
-		return
+	switch due := now.Add(-gap - snapshotGrace); {
+	case scheduled.After(due) || saved.After(due):
+	case saved.IsZero():
+		what := fmt.Sprintf("%s has no snapshot, but the schedule has been %q since %s", b.Directory, b.Schedule, scheduled.Format(time.RFC3339))
+		d.find(diagnosis.SnapshotMissing, h.Name, what, fix)
+	default:
+		what := fmt.Sprintf("the newest snapshot in %s is from %s, but the schedule is %q", b.Directory, saved.Format(time.RFC3339), b.Schedule)
+		d.find(diagnosis.SnapshotOld, h.Name, what, fix)
 	}
-	d.find(diagnosis.SnapshotMissing, h.Name, fmt.Sprintf("%s has no snapshot, but the schedule has been %q since %s", b.Directory, b.Schedule, latest["scheduled"].Format(time.RFC3339)), fix)
 }
 
-// latestTimes returns the latest time of each kind in the output of snapshotTimesScript.
-func latestTimes(output string) map[string]time.Time {
-	latest := map[string]time.Time{}
-	for line := range strings.SplitSeq(output, "\n") {
-		kind, text, _ := strings.Cut(line, " ")
-		if seconds, err := strconv.ParseInt(text, 10, 64); err == nil && seconds > latest[kind].Unix() {
-			latest[kind] = time.Unix(seconds, 0)
+// lastWritten also counts the snapshots from before a restore, because they show that the timer works.
+func lastWritten(all catalog.Catalog, host string) (last time.Time, err error) {
+	place := catalog.Place{Kind: catalog.Host, Name: host}
+	for _, e := range all.Entries {
+		if e.Place == place && e.Written.After(last) {
+			last = e.Written
 		}
 	}
-	return latest
+	return last, all.Err(place)
+}
+
+// scheduleTimes returns the time of a host, and when its backup units were last written.
+func scheduleTimes(ctx context.Context, h *engine.Host) (now, scheduled time.Time, err error) {
+	read := remote.Command{Label: "read the age of the backup units", Script: `date +%s && stat -c %Y -- "$@"`}
+	for _, file := range h.Want.Backup.Files {
+		read.Args = append(read.Args, file.Path)
+	}
+	result, err := h.Remote.Run(ctx, read)
+	for i, text := range strings.Fields(result.Stdout) {
+		seconds, _ := strconv.ParseInt(text, 10, 64)
+		if at := time.Unix(seconds, 0); i == 0 {
+			now = at
+		} else if at.After(scheduled) {
+			scheduled = at
+		}
+	}
+	return now, scheduled, err
 }

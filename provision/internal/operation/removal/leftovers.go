@@ -2,14 +2,13 @@ package removal
 
 import (
 	"context"
-	_ "embed"
 	"fmt"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
+	"muster/provision/internal/collector"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/desired"
 	"muster/provision/internal/host/hostdata"
@@ -17,6 +16,7 @@ import (
 	"muster/provision/internal/step/switchover"
 	"muster/provision/inventory"
 	"muster/provision/remote"
+	"muster/provision/snapshot"
 	"muster/templates/shellword"
 )
 
@@ -124,35 +124,17 @@ func (r *Removal) snapshotDirectories(h *engine.Host) []string {
 	return unique(dirs)
 }
 
-// snapshotNames follows the name of the cluster. It matches no snapshot of a cluster with a longer name.
-const snapshotNames = "-????????T??????Z-r*"
-
-// snapshotScript tells the files of the member $3 from those of others, which a shared directory has. $4, unless it is empty,
-// has the IDs of its clusters: a copy and a restored cluster have the same names as their original.
-var snapshotScript = strings.ReplaceAll(snapshotSource, "@SnapshotNames@", snapshotNames)
-
-//go:embed scripts/snapshots.sh
-var snapshotSource string
-
-// snapshotLimit ends the wait for a file server.
-const snapshotLimit = 20 * time.Second
-
 func (r *Removal) findSnapshots(ctx context.Context, h *engine.Host, dir string, l *leftovers) {
-	ctx, cancel := context.WithTimeout(ctx, h.Remote.Limit(snapshotLimit))
-	defer cancel()
-	deletes, clusterIDs := r.snapshotsToDelete(h)
-	result, err := h.Remote.Run(ctx, remote.Command{
-		Label: "list the scheduled snapshots", Script: snapshotScript,
-		Args: []string{dir, r.Cluster.Name, h.Name, clusterIDs},
-	})
+	files, err := collector.ListSnapshotFiles(ctx, h.Remote, dir, r.Cluster.Name)
 	count := 0
-	for _, line := range lines(result.Stdout) {
-		switch whose, file, _ := strings.Cut(line, " "); {
-		case strings.HasPrefix(path.Base(file), "."):
-			l.working = append(l.working, file)
-		case deletes && whose == "own":
-			l.snapshots = append(l.snapshots, file)
-		case path.Ext(file) != ".json":
+	for _, f := range files {
+		switch {
+		case r.isWorkingFile(h, path.Base(f.Path)):
+			l.working = append(l.working, f.Path)
+		case !f.IsScheduled(r.Cluster.Name):
+		case err == nil && r.deletesSnapshot(h, f.Manifest): // else the list may lack the manifest of another member
+			l.snapshots = append(l.snapshots, f.Path)
+		case path.Ext(f.Path) != ".json":
 			count++
 		}
 	}
@@ -161,23 +143,32 @@ func (r *Removal) findSnapshots(ctx context.Context, h *engine.Host, dir string,
 		what = "scheduled snapshots, which could not be listed: " + err.Error()
 	}
 	if stem := path.Join(dir, r.Cluster.Name); count > 0 || err != nil {
-		l.kept = append(l.kept, hostdata.Kept{Host: h.Name, Path: stem + snapshotNames, What: what, Delete: deletion(h, "rm -f "+shellword.Quote(stem)+snapshotNames)})
+		remove := deletion(h, "rm -f "+shellword.Quote(stem)+collector.SnapshotNames)
+		l.kept = append(l.kept, hostdata.Kept{Host: h.Name, Path: stem + collector.SnapshotNames, What: what, Delete: remove})
 	}
 }
 
-// snapshotsToDelete says whether scheduled snapshots of a member go with its data, and of which clusters; empty for any.
-func (r *Removal) snapshotsToDelete(h *engine.Host) (deletes bool, clusterIDs string) {
+// isWorkingFile tells the hidden files of a member from those of others, which a shared directory has.
+func (r *Removal) isWorkingFile(h *engine.Host, name string) bool {
+	suffixes := []string{".part", ".part.age.part", ".sent.json"}
+	rest, isHidden := strings.CutPrefix(name, "."+r.Cluster.Name)
+	return isHidden && (slices.Contains(suffixes, rest) || slices.Contains(suffixes, strings.TrimPrefix(rest, "."+h.Name)))
+}
+
+// deletesSnapshot reports whether a scheduled snapshot goes with the data of a member. A copy and a restored
+// cluster have the same names as their original.
+func (r *Removal) deletesSnapshot(h *engine.Host, m *snapshot.Manifest) bool {
 	record := h.Facts.Record
 	switch {
 	case r.Host != "":
-		return true, ""
-	case record.ClusterID == "":
-		return false, ""
+		return m == nil || m.Member == h.Name
+	case record.ClusterID == "" || m == nil || m.Member != h.Name || m.ClusterID == "":
+		return false
 	case r.Copy.Is: // the clusters that a copy has replaced include its original
-		return true, record.ClusterID
+		return m.ClusterID == record.ClusterID
 	}
 	// If the cluster ends here, they may be all that is left of it.
-	return r.continuesElsewhere, record.ClusterID + " " + strings.ReplaceAll(record.Replaces, ",", " ")
+	return r.continuesElsewhere && slices.Contains(append(strings.Split(record.Replaces, ","), record.ClusterID), m.ClusterID)
 }
 
 func deletion(h *engine.Host, command ...string) string {

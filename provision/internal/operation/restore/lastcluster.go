@@ -4,9 +4,9 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"time"
 
 	"muster/provision/archive"
+	"muster/provision/internal/catalog"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/engine"
 )
@@ -23,7 +23,7 @@ func (s *Restore) findLast(seen *collector.Result) {
 			return
 		}
 	}
-	span, found := lastSpan(seen.Spans(), s.Source)
+	span, found := lastWindow(seen.Catalog(), s.Source)
 	if !found || seen.Ledger.Ended(span.Cluster) || !s.owns(span, seen) {
 		return
 	}
@@ -47,22 +47,21 @@ func (s *Restore) findLast(seen *collector.Result) {
 	}
 }
 
-// lastSpan returns the end of the history of a source, or of the one that has replaced it.
-func lastSpan(spans []archive.Span, source Source) (last archive.Span, found bool) {
+// lastWindow returns the end of the timeline of a source, or of the one that has replaced it.
+func lastWindow(all catalog.Catalog, source Source) (last archive.Span, found bool) {
 	if source.History == "" && source.ClusterID == "" { // a snapshot without its manifest
-		if ends := archive.Candidates(spans, time.Time{}); len(ends) == 1 {
-			return ends[0], true
+		if all = all.Ends(); len(all.Entries) > 1 {
+			return last, false
 		}
+	} else {
+		all = all.Descendants(func(e catalog.Entry) bool {
+			return e.Timeline == source.History || source.History == "" && e.Cluster == source.ClusterID
+		})
+	}
+	if len(all.Entries) == 0 {
 		return last, false
 	}
-	for _, span := range spans { // the oldest first
-		isSource := span.Name() == source.History || (source.History == "" && span.Cluster == source.ClusterID)
-		continues := found && (span.Name() == last.Name() || span.From.Equal(last.Replaced))
-		if isSource || continues {
-			last, found = span, true
-		}
-	}
-	return last, found
+	return all.Entries[len(all.Entries)-1].Window, true
 }
 
 // owns reports whether the cluster of the inventory has written a span. A drill under another name reads the

@@ -9,6 +9,7 @@ import (
 
 	"muster/kvserver/report"
 	"muster/provision/base/plural"
+	"muster/provision/internal/catalog"
 	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
@@ -143,7 +144,7 @@ func (s *Restore) position(seen *collector.Result) report.Position {
 	at := report.Position{Cluster: s.Source.ClusterID, Index: s.Source.Index}
 	for _, span := range seen.Spans() {
 		if span.Name() == s.Source.History {
-			at = diagnosis.HeadOf(span).MovedTo(s.Source.Index)
+			at = catalog.HeadOf(span).MovedTo(s.Source.Index)
 		}
 	}
 	at.Revision, at.Estimated = s.Saved.Revision, false

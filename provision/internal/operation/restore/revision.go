@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math"
 	"path/filepath"
+	"slices"
 	"syscall"
 
 	"github.com/dustin/go-humanize"
@@ -17,6 +18,7 @@ import (
 	"muster/provision/archive"
 	"muster/provision/base/scratch"
 	"muster/provision/hint"
+	"muster/provision/internal/catalog"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/step/datasource"
 	"muster/provision/internal/workstation"
@@ -124,11 +126,13 @@ func (s *Restore) recall(ctx context.Context, known workstation.Ledger) {
 	for _, h := range s.Hosts {
 		s.replaced.past.saw(max(h.Facts.Record.Began, h.Facts.LastSeen.Progress.Revision))
 	}
-	for _, dir := range []string{workstation.Dir(s.Cluster), s.Members.BackupDir("before-apply"), s.Members.BackupDir(beforeDir), filepath.Dir(s.Source.File)} {
-		saved, _ := snapshot.List(dir, s.Cluster.Name) // most of them do not exist
-		for _, m := range saved {
-			s.replaced.past.saw(m.Revision)
-		}
+	saved, _ := workstation.Snapshots(s.Cluster, workstation.Dir(s.Cluster)) // the margin allows for revisions that are unknown
+	for _, e := range slices.DeleteFunc(saved, func(e catalog.Entry) bool { return e.Foreign }) {
+		s.replaced.past.saw(e.Revision)
+	}
+	besideSource, _ := snapshot.List(filepath.Dir(s.Source.File), s.Cluster.Name) // it may be on a host
+	for _, m := range besideSource {
+		s.replaced.past.saw(m.Revision)
 	}
 	if s.Margin == nil {
 		return
