@@ -19,15 +19,8 @@ import (
 // listSnapshots fills the catalog for the commands that do not read the members.
 func listSnapshots(ctx context.Context, cluster *inventory.Cluster, o Options) (catalog.Catalog, catalog.Cluster) {
 	entries, err := workstation.Snapshots(cluster, BackupDir(cluster))
-	all, ledger := catalog.Catalog{}.With(catalog.Local, entries, err), collector.ReadLedger(cluster).Value
-	current := currentCluster(ledger, nil)
-	// The state file may be younger than the cluster, which only the records of the hosts can show.
-	isInDoubt := len(all.Current(current).Entries) < len(all.Current(catalog.Cluster{ID: current.ID}).Entries)
-	if !cluster.Backup.IsScheduled() && !isInDoubt {
-		return all, current
-	}
-	all, hosts := listHosts(ctx, cluster, o, all)
-	return all, currentCluster(ledger, hosts)
+	all, hosts := listHosts(ctx, cluster, o, catalog.Catalog{}.With(catalog.Local, entries, err))
+	return all, currentCluster(collector.ReadLedger(cluster).Value, hosts)
 }
 
 func currentCluster(ledger workstation.Ledger, hosts []workstation.Host) catalog.Cluster {
@@ -52,16 +45,14 @@ func listHosts(ctx context.Context, cluster *inventory.Cluster, o Options, all c
 	var reading sync.WaitGroup
 	for i, h := range s.Hosts {
 		reading.Go(func() {
-			if found[i] = collector.ReadScheduled(ctx, cluster, collector.TargetHost(h)); failed[i] == nil {
+			if found[i] = collector.ReadSnapshots(ctx, cluster, collector.TargetHost(h)); failed[i] == nil {
 				_ = converge.ReadFactsWithoutBinaries(ctx, h) // the state file has the ID of the cluster, too
 			}
 		})
 	}
 	reading.Wait()
 	for i, h := range s.Hosts {
-		if found[i].State != collector.NotAsked {
-			all = all.With(catalog.Place{Kind: catalog.Host, Name: h.Name}, found[i].Value, cmp.Or(failed[i], found[i].Err()))
-		}
+		all = all.With(catalog.Place{Kind: catalog.Host, Name: h.Name}, found[i].Value, cmp.Or(failed[i], found[i].Err()))
 	}
 	return all, collector.TargetOf(s.Run).Records()
 }

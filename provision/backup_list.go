@@ -17,8 +17,9 @@ import (
 // Backups are those of a cluster in all places. Each list has the newest first, except that of the spans.
 type Backups struct {
 	// Saved are the snapshots of Backup, and Automatic those that operations have saved before a change.
+	// A host keeps the latest of those, too.
 	Saved, Automatic []snapshot.Manifest
-	// Scheduled are on the hosts. Their paths have the form HOST:PATH.
+	// Scheduled are on the hosts. A path on a host has the form HOST:PATH.
 	Scheduled []snapshot.Manifest
 	// Spans are the times that the backup location can restore, and Stored its snapshots. The paths of those are URLs.
 	Spans  []archive.Span
@@ -30,8 +31,8 @@ type Backups struct {
 	// Unread has an error for each place that cannot be read.
 	Unread []UnreadPlace
 
-	// others marks the paths of the snapshots that are no backup of the present cluster.
-	others map[string]bool
+	// current is the part of the catalog that belongs to the present cluster.
+	current catalog.Catalog
 }
 
 // UnreadPlace is the workstation, a host, or the URL of the backup location.
@@ -62,18 +63,16 @@ func ListBackups(ctx context.Context, cluster *inventory.Cluster, o Options, pla
 
 // backupsOf sorts a catalog into the lists.
 func backupsOf(all catalog.Catalog, current catalog.Cluster) *Backups {
-	b := &Backups{ClusterID: current.ID, Spans: all.Restorable().Windows(), others: map[string]bool{}}
-	own := all.Current(current).Entries
+	b := &Backups{ClusterID: current.ID, Spans: all.Restorable().Windows(), current: all.Current(current)}
 	shared := map[string]bool{} // hosts can share the directory
 	for _, e := range all.Entries {
-		b.others[e.Name] = !slices.ContainsFunc(own, func(own catalog.Entry) bool { return own.Name == e.Name })
 		switch file := e.Manifest.Member + "/" + e.Manifest.File; {
 		case e.Window.Remains:
 			b.Remains = &e.Window
-		case e.Place.Kind == catalog.Host && !shared[file]:
-			b.Scheduled, shared[file] = append(b.Scheduled, e.Manifest), true
 		case e.Automatic:
 			b.Automatic = append(b.Automatic, e.Manifest)
+		case e.Place.Kind == catalog.Host && !shared[file]:
+			b.Scheduled, shared[file] = append(b.Scheduled, e.Manifest), true
 		case e.Place == catalog.Local:
 			b.Saved = append(b.Saved, e.Manifest)
 		}
@@ -88,22 +87,17 @@ func backupsOf(all catalog.Catalog, current catalog.Cluster) *Backups {
 }
 
 // NewestSnapshot returns the snapshot of the present history with the most writes, outside the backup location.
-// Among equal ones it prefers one on the workstation.
+// Among equal ones it prefers one on the workstation. It needs the result of ListBackups.
 func (b *Backups) NewestSnapshot() (snapshot.Manifest, error) {
-	var all catalog.Catalog
-	for _, m := range slices.Concat(b.Saved, b.Automatic) {
-		all = all.With(catalog.Local, []catalog.Entry{catalog.OfSnapshot(m)}, nil)
+	listed := slices.Concat(b.Saved, b.Automatic, b.Scheduled)
+	isListed := func(e catalog.Entry) bool {
+		return slices.ContainsFunc(listed, func(m snapshot.Manifest) bool { return m.Path == e.Name })
 	}
-	for _, m := range b.Scheduled {
-		host, _, _ := strings.Cut(m.Path, ":")
-		all = all.With(catalog.Place{Kind: catalog.Host, Name: host}, []catalog.Entry{catalog.OfSnapshot(m)}, nil)
-	}
-	newest, found := all.Current(catalog.Cluster{ID: b.ClusterID}).Where(func(e catalog.Entry) bool { return !b.others[e.Name] }).Newest()
-	if found {
+	if newest, found := b.current.Where(isListed).Newest(); found {
 		return newest.Manifest, nil
 	}
 	cause := "there is no backup"
-	if len(all.Entries) > 0 {
+	if len(listed) > 0 {
 		cause = "all snapshots are of another history than the present one"
 	}
 	return snapshot.Manifest{}, hint.Add(errors.New(cause), "save one with muster backup, or pass one that muster backup list shows")

@@ -38,6 +38,10 @@ func (b *BackupStatus) addNewest(r *collector.Result) {
 		return newest.Time
 	}
 	b.OnHosts, b.OnWorkstation = newestIn(catalog.Host), newestIn(catalog.Workstation)
+	if onHost, _ := own.In(catalog.Host).Newest(); onHost.Automatic && b.OnHosts.Sub(b.OnWorkstation) < time.Minute {
+		own = own.Where(func(e catalog.Entry) bool { return !e.Automatic || e.Place == catalog.Local }) // the operation has saved both
+		b.OnHosts = newestIn(catalog.Host)
+	}
 	for _, u := range own.Unread {
 		if u.Place.Kind != catalog.Location {
 			b.Unread = append(b.Unread, u.Place.Name)

@@ -51,14 +51,14 @@ func readSettings(ctx context.Context, cluster *inventory.Cluster, h *Host, tria
 	if err != nil {
 		return Settings{}, hint.Add(err, "run muster apply to write it again")
 	}
-	args := append([]string{name, h.mainPID()}, surroundingsArgs(cluster, h, installed)...)
+	args := append([]string{name, h.mainPID()}, surroundingsArgs(h, installed)...)
 	next := installed
 	if live, _, err := templates.ReadPod(h.Facts.Files[unit.Manifest].Text); err == nil {
 		next = live
 	}
 	out, err := h.run(ctx, remote.Command{
 		Label: "read the settings of the member", Functions: tryStartFunction + listFunction + diskroom.KubeletFunctions, Args: args,
-		Script: trialScript(h, next) + imageRulesScript(h) + diskroom.EvictionScript + surroundingsScript + settingsScript,
+		Script: trialScript(h, next) + imageRulesScript(h) + diskroom.EvictionScript + listScript(cluster, h) + surroundingsScript + settingsScript,
 	})
 	if err != nil {
 		return Settings{}, err

@@ -18,7 +18,7 @@ func TestListSnapshots(t *testing.T) {
 	} {
 		writeFile(t, filepath.Join(dir, name), text)
 	}
-	files := parseSnapshotFiles(shell(t, listFunction+`list_snapshots "$@"`, dir, "prod"), dir)
+	files := parseSnapshotFiles(shell(t, listFunction+`list_snapshots "$@"`, "prod", "/no/directory", dir))
 	entries := entriesOf(files, "h", "prod")
 	if len(files) != 10 || len(entries) != 1 {
 		t.Fatalf("the entries are %+v, of the files %+v", entries, files)

@@ -45,7 +45,7 @@ func (c *reader) readSources(ctx context.Context, seen *Result) {
 		if facts := to.Facts.Value; h.Remote == nil || facts.Unprivileged || facts.Mismatch != nil {
 			return
 		}
-		if to.Scheduled = ReadScheduled(ctx, c.cluster, *h); !to.serves() || c.o.Salvaging {
+		if to.Scheduled = ReadSnapshots(ctx, c.cluster, *h); !to.serves() || c.o.Salvaging {
 			to.Data = readingOf(c.o.Tools.Inspect(ctx, h.Name))
 		}
 	})

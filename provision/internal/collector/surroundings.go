@@ -2,7 +2,6 @@ package collector
 
 import (
 	_ "embed"
-	"fmt"
 	"path"
 	"regexp"
 	"slices"
@@ -11,50 +10,30 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"muster/provision/internal/catalog"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/inventory"
 	"muster/provision/onhost/diskroom"
 )
 
 // surroundingsScript tells whether the program $3 is missing, which other pods may be in the place of the
-// manifest $4, and how full the file systems of $6 to $8 are: of the data, the record, and the snapshots
-// of cluster $5. It shares the session of
-// settingsScript, which follows it and has the first two arguments.
+// manifest $4, and how full the file systems of $5 to $7 are: of the data, the record, and the snapshots.
+// It shares the session of settingsScript, which follows it and has the first two arguments.
 //
 //go:embed scripts/surroundings.sh
 var surroundingsScript string
 
 const endOfSurroundings = "\nmuster settings\n"
 
-func surroundingsArgs(cluster *inventory.Cluster, h *Host, command []string) []string {
+func surroundingsArgs(h *Host, command []string) []string {
 	program, manifest := "", h.unit().Manifest
 	if !h.unit().IsPod() && len(command) > 0 {
 		program = command[0]
 	}
-	args := []string{program, manifest, cluster.Name, h.Want.Member.DataDir, path.Dir(h.Want.Paths.Record)}
+	args := []string{program, manifest, h.Want.Member.DataDir, path.Dir(h.Want.Paths.Record)}
 	if h.Want.Backup != nil {
 		args = append(args, h.Want.Backup.Directory.Path)
 	}
 	return args
-}
-
-// snapshotsIn returns the snapshots that surroundingsScript has listed, and the bytes of the scheduled ones.
-func snapshotsIn(output string, cluster *inventory.Cluster, h *Host) (_ Reading[[]catalog.Entry], bytes int64) {
-	if h.Want.Backup == nil {
-		return Reading[[]catalog.Entry]{}, 0
-	}
-	dir := h.Want.Backup.Directory.Path
-	if strings.Contains(output, "\nmuster unlisted\n") {
-		return readingOf[[]catalog.Entry](nil, fmt.Errorf("%s cannot be read", dir)), 0
-	}
-	files := parseSnapshotFiles(output, dir)
-	for _, f := range files {
-		if f.IsScheduled(cluster.Name) {
-			bytes += f.Size
-		}
-	}
-	return readingOf(entriesOf(files, h.Name, cluster.Name), nil), bytes
 }
 
 func parseSurroundings(output string, backup *inventory.Backup, h *Host, snapshotBytes int64) diagnosis.Surroundings {

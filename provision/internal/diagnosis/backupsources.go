@@ -55,7 +55,9 @@ func (d *diagnosis) backupsOf(known []Source) []Source {
 	if earlier := slices.DeleteFunc(slices.Clone(others), func(s Source) bool { return !d.replaced(s.Holds.Cluster) }); len(earlier) > 0 {
 		return earlier
 	}
-	if saved, found := d.Snapshots.Current(catalog.Cluster{}).Newest(); found && len(others) == 0 {
+	// Only the ID shows that the snapshot on a host is from before a restore.
+	wanted := d.Snapshots.Where(func(e catalog.Entry) bool { return !e.Automatic || e.Place == catalog.Local || !d.replaced(e.Cluster) })
+	if saved, found := wanted.Current(catalog.Cluster{}).Newest(); found && len(others) == 0 {
 		s, id := newSource(File, saved.Name, saved.Position), saved.Cluster
 		s.unproven = id == "" || !d.replaced(id) && !slices.ContainsFunc(known, func(k Source) bool { return k.Holds.Cluster == id })
 		return []Source{s}

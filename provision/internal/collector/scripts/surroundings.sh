@@ -7,8 +7,6 @@
 		fi
 	done
 	shift 4
-	[ -z "${4-}" ] || list_snapshots "$4" "$1" 2>/dev/null || printf '\nmuster unlisted\n'
-	shift
 	for dir in "$@"; do
 		printf '\nmuster disk %s\n' "$dir"
 		[ "$dir" != "${3-}" ] || while [ -n "${dir%/*}" ] && [ ! -d "$dir" ]; do dir=${dir%/*}; done

@@ -52,7 +52,7 @@ func (d *doctor) scheduledSnapshots(ctx context.Context, h *engine.Host) {
 func lastWritten(all catalog.Catalog, host string) (last time.Time, err error) {
 	place := catalog.Place{Kind: catalog.Host, Name: host}
 	for _, e := range all.Entries {
-		if e.Place == place && e.Written.After(last) {
+		if e.Place == place && !e.Automatic && e.Written.After(last) {
 			last = e.Written
 		}
 	}

@@ -125,7 +125,7 @@ func (r *Removal) snapshotDirectories(h *engine.Host) []string {
 }
 
 func (r *Removal) findSnapshots(ctx context.Context, h *engine.Host, dir string, l *leftovers) {
-	files, err := collector.ListSnapshotFiles(ctx, h.Remote, dir, r.Cluster.Name)
+	files, err := collector.ListSnapshotFiles(ctx, h.Remote, r.Cluster.Name, dir)
 	count := 0
 	for _, f := range files {
 		switch {

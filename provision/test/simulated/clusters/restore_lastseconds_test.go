@@ -34,20 +34,10 @@ func TestRestoreAtReachesTheLastSecondsBeforeARestore(t *testing.T) {
 	}
 
 	// A fresh clone has only what the hosts have.
-	l.copyToHost(report.Before, report.Before+".json")
 	l.must(os.RemoveAll(filepath.Dir(report.Before)))
 	if state, err = provision.SaveFromArchive(l.context(), l.cluster, l.opts, want); err != nil || !strings.HasPrefix(state.Snapshot, "controller-0:") {
 		t.Fatalf("%+v, %v", state, err)
 	}
 	l.restoreByDefault(state.File)
 	l.mustHaveKeys("k1", "k2")
-}
-
-func (l *lab) copyToHost(files ...string) {
-	l.t.Helper()
-	for _, file := range files {
-		content, err := os.ReadFile(file)
-		l.must(err)
-		l.must(os.WriteFile(l.hosts[0].Path("/var/backups/muster/"+filepath.Base(file)), content, 0o600))
-	}
 }
