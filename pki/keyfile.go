@@ -113,7 +113,7 @@ func (d directory) keys() []string {
 	for _, stem := range []string{healthcheckClient, apiserverEtcdClient, nextClient, retiredClient, hostsDir + "/*/*", clientsDir + "/*", namelessDir + "/*", monitoring().path} {
 		names = append(names, stem+".key")
 	}
-	return slices.Concat(d.matching(append(names, caKey, nextKey, retiredKey)...), d.allVersions())
+	return slices.Concat(d.matching(append(names, caKey, nextKey, retiredKey, archiveDir+"/ca-*.key")...), d.allVersions())
 }
 
 // matching lists the keys whose names fit a pattern, in whichever form.

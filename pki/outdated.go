@@ -19,6 +19,8 @@ var ErrOutdated = errors.New("is outdated")
 type Installed struct {
 	Host  string
 	Files map[string][]byte
+	// Abandoned is the result of AbandonedCAs for the cluster. These CAs do not make the directory outdated.
+	Abandoned []byte
 }
 
 // Current returns an error that wraps ErrOutdated if another copy of the directory has changed the
@@ -53,12 +55,12 @@ func (d directory) currentCA(spec Spec, on Installed) error {
 	if len(theirs) == 0 || len(ours) == 0 { // other checks report a missing or damaged file
 		return nil
 	}
-	const again = "move this one away, run muster certs recover and then muster certs rotate-ca"
+	const again = "run muster certs recover and then muster certs rotate-ca"
 	next, retired := d.cas(nextCert), d.cas(retiredCert)
-	former, _ := parseCAs(FormerCAs(d.root))
+	known := slices.Concat(d.knownCAs(), pemfile.Certificates(on.Abandoned))
 	for _, ca := range theirs {
 		switch age := ca.NotBefore.Compare(ours[0].NotBefore); {
-		case among(slices.Concat(ours, retired, former, d.cas(partlyTrustedCAs)), ca):
+		case among(known, ca):
 		case !spec.External && ca != theirs[0] && ca.Subject.CommonName != caCommonName: // added and removed by hand
 		case spec.External && age > 0:
 			return d.outdated(on.Host+" trusts a newer CA that is not in ca.crt", fmt.Sprintf("add that CA to ca.crt, or to %s if you have removed it on purpose", d.path(archiveDir+"/ca-removed.crt")))
@@ -73,6 +75,12 @@ func (d directory) currentCA(spec Spec, on Installed) error {
 		return d.outdated("the replacement of the CA has gone further, and "+on.Host+" no longer trusts the old CA", again)
 	}
 	return nil
+}
+
+// knownCAs returns those that the directory has or has had.
+func (d directory) knownCAs() []*x509.Certificate {
+	former, _ := parseCAs(FormerCAs(d.root))
+	return slices.Concat(d.cas(caCert), d.cas(retiredCert), former, d.cas(partlyTrustedCAs))
 }
 
 // cas returns the certificates in a file; none if it cannot be read.

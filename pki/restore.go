@@ -1,6 +1,7 @@
 package pki
 
 import (
+	"bytes"
 	"context"
 	"crypto/x509"
 	"encoding/pem"
@@ -10,6 +11,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"muster/pki/pemfile"
 )
 
 // Found is what the hosts of a cluster still have of its certificates.
@@ -22,6 +25,10 @@ type Found struct {
 	APIServerEtcdClient Pair
 	// PartlyTrusted are further CAs, in PEM, that only some hosts trust.
 	PartlyTrusted []byte
+	// Abandoned is the result of AbandonedCAs.
+	Abandoned []byte
+	// SameCluster says that the hosts are known to be of the directory's cluster, whichever CA they have.
+	SameCluster bool
 }
 
 // partlyTrustedCAs keeps a directory from counting as outdated for lack of these CAs. They may be
@@ -56,19 +63,19 @@ func (f Found) inUse() ([]byte, error) {
 }
 
 // Restore writes what the hosts have, and the directory lacks, into the
-// directory. Only a certificate that the hosts have renewed is replaced. The CA key and the
+// directory. Only a certificate that the hosts have renewed is replaced, and a directory that has missed
+// a rotation of the CA catches up with it. The CA key and the
 // certificates of further clients are on no host: what of the spec is still
 // missing afterwards is returned, by path.
 func (s *Store) Restore(ctx context.Context, spec Spec, found Found) (changes []Change, missing []string, err error) {
 	if err := spec.check(); err != nil {
 		return nil, nil, err
 	}
-	trusted := found.CA
-	found.CA, err = found.inUse()
+	used, err := found.inUse()
 	if err != nil {
 		return nil, nil, err
 	}
-	ca, err := parseAuthority(found.CA, nil)
+	ca, err := parseAuthority(used, nil)
 	if err != nil {
 		return nil, nil, fmt.Errorf("use the CA of the hosts: %w", err)
 	}
@@ -85,32 +92,8 @@ func (s *Store) Restore(ctx context.Context, spec Spec, found Found) (changes []
 		return nil, nil, err
 	}
 	// The CA comes first: a directory that has it is recognized as ours.
-	have, err := d.read(caCert)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		if err := d.archiveUnused(trusted, ca.trusted); err != nil {
-			return nil, nil, err
-		}
-		if len(found.PartlyTrusted) > 0 {
-			if err := d.write(partlyTrustedCAs, found.PartlyTrusted, publicMode); err != nil {
-				return nil, nil, err
-			}
-		}
-		if err := d.write(caCert, found.CA, publicMode); err != nil {
-			return nil, nil, err
-		}
-		changes = append(changes, Change{caCert, reasonMissing})
-	case err != nil:
+	if changes, err = s.restoreCA(d, spec, found, used); err != nil {
 		return nil, nil, err
-	default:
-		certs, err := parseCAs(have)
-		if err != nil || !holds(certs, found.CA) {
-			return nil, nil, &Error{fmt.Errorf("the hosts trust a different CA than %s", d.path(caCert)),
-				"set pki.dir to another directory to rebuild this cluster's certificates there"}
-		}
-		if err := d.currentCA(spec, Installed{"a host", map[string][]byte{caCert: slices.Concat(trusted, found.PartlyTrusted)}}); err != nil {
-			return nil, nil, err
-		}
 	}
 	bundle := Bundle{Hosts: found.Hosts, HealthcheckClient: found.HealthcheckClient}
 	if cert, err := parseLeaf(found.APIServerEtcdClient); err == nil && slices.ContainsFunc(ca.trusted, func(c *x509.Certificate) bool { return cert.CheckSignatureFrom(c) == nil }) {
@@ -131,6 +114,47 @@ func (s *Store) Restore(ctx context.Context, spec Spec, found Found) (changes []
 		return append(changes, run.changes...), missing, err
 	}
 	return append(changes, run.changes...), missing, nil
+}
+
+// restoreCA writes ca.crt if it is missing or behind the hosts. used is the result of inUse.
+func (s *Store) restoreCA(d directory, spec Spec, found Found, used []byte) ([]Change, error) {
+	before, err := d.read(caCert)
+	if errors.Is(err, fs.ErrNotExist) {
+		return []Change{{caCert, reasonMissing}}, d.writeFoundCA(found, used)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if !spec.External {
+		if err := d.catchUp(spec, found, used, s.now()); err != nil {
+			return nil, err
+		}
+	}
+	if !holds(d.cas(caCert), used) {
+		return nil, &Error{fmt.Errorf("the hosts trust a different CA than %s", d.path(caCert)),
+			"set pki.dir to another directory to rebuild this cluster's certificates there"}
+	}
+	if err := d.currentCA(spec, found.installed()); err != nil || bytes.Equal(before, s.Trusted()) {
+		return nil, err
+	}
+	return []Change{{caCert, "behind the hosts"}}, nil
+}
+
+func (d directory) writeFoundCA(found Found, used []byte) error {
+	if err := d.archiveUnused(found.CA, pemfile.Certificates(used)); err != nil {
+		return err
+	}
+	if err := d.notePartlyTrusted(found); err != nil {
+		return err
+	}
+	return d.write(caCert, used, publicMode)
+}
+
+func (d directory) notePartlyTrusted(found Found) error {
+	if len(found.PartlyTrusted) == 0 {
+		return nil
+	}
+	return d.write(partlyTrustedCAs, found.PartlyTrusted, publicMode)
 }
 
 // archiveUnused remembers the CAs that the hosts trust but do not use, so that a
@@ -158,7 +182,8 @@ func (r *issuing) restore(want leaf, pair Pair) (reason string, err error) {
 	}
 	if reason == "" {
 		ours, _ := r.dir.read(want.certPath()) // one that cannot be read stays
-		if _, unfit := parseLeaf(pair); unfit == nil && renews(r.spec, pair.Cert, ours, r.now) {
+		isNewer := renews(r.spec, pair.Cert, ours, r.now) || !r.spec.External && r.dir.isReissued(pair.Cert, ours)
+		if _, unfit := parseLeaf(pair); unfit == nil && isNewer {
 			return "", r.keep(want, pair, "renewed")
 		}
 		return "", nil
@@ -174,7 +199,7 @@ func (r *issuing) restore(want leaf, pair Pair) (reason string, err error) {
 
 // adopt opens a directory that may have lost its CA and kept some leaves.
 func (d directory) adopt(spec Spec) error {
-	known := []string{caCert, caKey, caRecipients, clientsDir, archiveDir}
+	known := append(rotationFiles(), caCert, caKey, caRecipients, clientsDir, archiveDir)
 	for _, want := range spec.leaves() {
 		if want.host == "" {
 			known = append(known, want.certPath(), want.keyPath(), want.requestPath())

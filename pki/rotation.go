@@ -31,6 +31,16 @@ const (
 	archiveDir    = "archive"
 )
 
+// nextInstalled is a copy of nextCert from the moment when all members trust it. Clients may then have it, too.
+const nextInstalled = "next-ca-installed.crt"
+
+func rotationFiles() []string {
+	return []string{
+		nextKey, nextClient + ".key", nextClient + ".crt", nextInstalled, nextCert,
+		retiredKey, retiredClient + ".key", retiredClient + ".crt", retiredCert,
+	}
+}
+
 // Phase is how far the replacement of a CA has come.
 type Phase string
 
@@ -54,6 +64,8 @@ type Rotation struct {
 	// Expired says that the old CA has expired, and its leaves with it: there is
 	// no cluster at work that the rotation could disturb.
 	Expired bool
+	// Installed says that NoteInstalled was called for the new CA, until that signs.
+	Installed bool
 	// NewClient is a client of the new CA, until that signs all clients.
 	NewClient Pair
 	// OldClient is a client of the old CA, from when that signs no more. It is
@@ -109,7 +121,7 @@ func (s *Store) StartRotation(ctx context.Context, spec Spec) ([]Change, error) 
 			return fmt.Errorf("create a client certificate of the new CA: %w", err)
 		}
 		changes = []Change{{nextCert, "new CA"}, {caCert, "to trust the old and the new CA"}}
-		return d.write(caCert, slices.Concat(withNewline(bundle), cert), publicMode)
+		return d.write(caCert, slices.Concat(withNewline(bundle), []byte(pendingMark), cert), publicMode)
 	})
 	return changes, err
 }
@@ -174,61 +186,73 @@ func (s *Store) nextClient(d directory, spec Spec, key, cert []byte) error {
 	return run.keep(want, pair, "")
 }
 
-// SwitchCA lets the new CA sign from now on. Every member must trust it
-// already. In another phase than Trusting it does nothing.
-func (s *Store) SwitchCA(ctx context.Context) error {
+// NoteInstalled remembers that every member trusts the new CA, so that clients may be given it.
+// In another phase than Trusting it does nothing.
+func (s *Store) NoteInstalled(ctx context.Context) error {
 	return s.locked(ctx, func(d directory) error {
 		now, err := d.rotation()
-		if err != nil || now.Phase != Trusting {
+		if err != nil || now.Phase != Trusting || now.Installed {
 			return err
 		}
-		if err := d.write(retiredCert, now.OldCA, publicMode); err != nil {
-			return err
-		}
-		for _, extension := range []string{".key", ".crt"} {
-			text, err := d.read(healthcheckClient + extension)
-			if errors.Is(err, fs.ErrNotExist) {
-				continue
-			}
-			if err == nil {
-				err = d.write(retiredClient+extension, text, secretMode)
-			}
-			if err != nil {
-				return err
-			}
-		}
-		bundle, err := d.read(caCert)
-		if err != nil {
-			return err
-		}
-		rest, err := without(bundle, now.NewCA)
-		if err != nil {
-			return err
-		}
-		if err := d.write(caCert, slices.Concat(withNewline(now.NewCA), rest), publicMode); err != nil {
-			return err
-		}
-		return d.settle()
+		return d.write(nextInstalled, now.NewCA, publicMode)
 	})
+}
+
+// SwitchCA lets the new CA sign from now on. Every member must trust it
+// already. In another phase than Trusting it does nothing.
+func (s *Store) SwitchCA(ctx context.Context) error { return s.locked(ctx, directory.switchCA) }
+
+func (d directory) switchCA() error {
+	now, err := d.rotation()
+	if err != nil || now.Phase != Trusting {
+		return err
+	}
+	if err := d.write(retiredCert, now.OldCA, publicMode); err != nil {
+		return err
+	}
+	for _, extension := range []string{".key", ".crt"} {
+		text, err := d.read(healthcheckClient + extension)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err == nil {
+			err = d.write(retiredClient+extension, text, secretMode)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	bundle, err := d.read(caCert)
+	if err != nil {
+		return err
+	}
+	rest, err := without(bundle, now.NewCA)
+	if err != nil {
+		return err
+	}
+	if err := d.write(caCert, slices.Concat(withNewline(now.NewCA), rest), publicMode); err != nil {
+		return err
+	}
+	return d.settle()
 }
 
 // DropOldCA leaves only the new CA in the bundle. No member may serve a leaf of
 // another one any more. Before the phase Issuing it does nothing.
-func (s *Store) DropOldCA(ctx context.Context) error {
-	return s.locked(ctx, func(d directory) error {
-		now, err := d.rotation()
-		if err != nil || now.Phase != Issuing && now.Phase != Dropping {
-			return err
-		}
-		bundle, err := d.read(caCert)
-		if err != nil {
-			return err
-		}
-		if err := d.archiveUnused(bundle, append(d.cas(retiredCert), pemfile.Leaf(now.NewCA))); err != nil {
-			return err
-		}
-		return d.write(caCert, now.NewCA, publicMode)
-	})
+func (s *Store) DropOldCA(ctx context.Context) error { return s.locked(ctx, directory.dropOldCA) }
+
+func (d directory) dropOldCA() error {
+	now, err := d.rotation()
+	if err != nil || now.Phase != Issuing && now.Phase != Dropping {
+		return err
+	}
+	bundle, err := d.read(caCert)
+	if err != nil {
+		return err
+	}
+	if err := d.archiveUnused(bundle, append(d.cas(retiredCert), pemfile.Leaf(now.NewCA))); err != nil {
+		return err
+	}
+	return d.write(caCert, now.NewCA, publicMode)
 }
 
 // EndRotation archives the old CA's certificate and removes its key, which
@@ -312,7 +336,7 @@ func (d directory) settle() error {
 			}
 		}
 	}
-	for _, name := range []string{nextClient + ".key", nextClient + ".crt", nextCert} {
+	for _, name := range []string{nextClient + ".key", nextClient + ".crt", nextInstalled, nextCert} {
 		if err := d.remove(name); err != nil {
 			return err
 		}
@@ -341,6 +365,7 @@ func (d directory) rotation() (Rotation, error) {
 	switch {
 	case next != nil && holds(trusted, next):
 		r.Phase, r.NewCA, r.OldCA = Trusting, next, first
+		r.Installed = holds(d.cas(nextInstalled), next)
 		r.NewClient = Pair{Cert: texts[3], Key: texts[4]}
 	case next != nil || retired == nil: // nothing decisive has happened
 	case holds(trusted, retired):

@@ -7,15 +7,19 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"muster/pki"
 	"muster/pki/pemfile"
 	"muster/provision/hint"
+	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/desired"
 	"muster/provision/internal/operation/rotation"
 	"muster/provision/internal/step/apiserver"
+	"muster/provision/internal/step/preflight"
+	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
 )
 
@@ -27,7 +31,7 @@ type Recovery struct {
 }
 
 // RecoverCertificates rebuilds the directory on the workstation from what the
-// hosts have. Only certificates that the hosts have renewed are replaced, and no host is
+// hosts have. Only certificates that the hosts have renewed are replaced, also by a rotation of the CA, and no host is
 // changed. The CA key is not copied. Hosts that cannot be reached are warned
 // about: what only they have stays missing.
 func RecoverCertificates(ctx context.Context, cluster *inventory.Cluster, o Options) (*Recovery, error) {
@@ -72,10 +76,16 @@ func RecoverCertificates(ctx context.Context, cluster *inventory.Cluster, o Opti
 	if len(found.CA) == 0 {
 		return nil, hint.Add(errors.New("no host has a certificate of this cluster"), "check that this is the right inventory")
 	}
-	wasShared := r.PKI.Shared()
+	wasShared, trusted := r.PKI.Shared(), r.PKI.Trusted()
+	if len(pki.NameCAs(slices.Concat(found.CA, found.PartlyTrusted), trusted)) > 0 && trusted != nil {
+		found.SameCluster, found.Abandoned = identify(ctx, r)
+	}
 	changes, missing, err := r.PKI.Restore(ctx, desired.Certificates(cluster), found)
 	if err != nil {
 		return nil, err
+	}
+	if trusted != nil {
+		warnOfKeylessCAs(r, trusted)
 	}
 	if !wasShared && r.PKI.Shared() { // no plan has named these recipients, and none will
 		for _, line := range cluster.PKI.Recipients {
@@ -84,6 +94,35 @@ func RecoverCertificates(ctx context.Context, cluster *inventory.Cluster, o Opti
 		}
 	}
 	return &Recovery{Changes: changes, Missing: missing}, nil
+}
+
+// identify reads what decides how a directory takes up a CA that it lacks. A host that cannot be read proves nothing.
+func identify(ctx context.Context, s *converge.State) (sameCluster bool, abandoned []byte) {
+	reached := s.Only(func(h *engine.Host) bool { return h.Remote != nil })
+	if err := s.On(reached, func(h *engine.Host) error { return converge.ReadFactsWithoutBinaries(ctx, h) }); err != nil {
+		s.Report(engine.Warning, "facts", "", err.Error())
+	}
+	sameCluster = slices.ContainsFunc(reached, func(h *engine.Host) bool { return isKnownToCheckout(s.Cluster, h) })
+	return sameCluster, preflight.AbandonedCAs(s.Run, s.PKI)
+}
+
+// isKnownToCheckout reports whether a host is in the cluster of the member list, or in one that a restore has made of it.
+// A directory from before the member lists has only its certificates to go by.
+func isKnownToCheckout(cluster *inventory.Cluster, h *engine.Host) bool {
+	record := h.Facts.Record
+	if known, _ := workstation.ReadLedger(cluster); known.ClusterID != "" { // what cannot be read proves nothing
+		return record.ClusterID == known.ClusterID || slices.Contains(strings.Split(record.Replaces, ","), known.ClusterID)
+	}
+	isUnlisted := slices.Contains(workstation.UnlistedCertificates(cluster), h.Name)
+	return isUnlisted && record.Cluster == cluster.Name && workstation.HasCertificate(cluster, h.Name, h.InternalAddress)
+}
+
+// warnOfKeylessCAs names the CAs that ca.crt has gained from the hosts.
+func warnOfKeylessCAs(s *converge.State, before []byte) {
+	for _, ca := range pki.NameCAs(s.PKI.Trusted(), before) {
+		s.Report(engine.Warning, "certificates", "", "ca.crt now contains the CA "+ca+
+			", whose key is in the checkout that created it; if that checkout is lost, run muster certs rotate-ca")
+	}
 }
 
 // trustedCAs returns the CAs that all hosts trust, and those that only some do, as after an

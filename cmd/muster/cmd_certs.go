@@ -58,9 +58,10 @@ func newCertsRecoverCommand(c certs) *cobra.Command {
 		Use:     "recover",
 		Short:   "restore lost certificates on this workstation from the hosts",
 		Example: "  muster certs recover",
-		Long: `recover copies the certificates and keys that are missing on this workstation
-from the hosts, and those that another copy of the directory has renewed. It
-keeps all other files and changes no host. It does not copy the
+		Long: `recover copies the certificates and keys that are missing in the certificate
+directory from the hosts, and those that another checkout has renewed. If that
+checkout has rotated the CA and is lost, the directory catches up with the hosts.
+recover keeps the records of exports, and changes no host. It does not copy the
 CA key: if that is lost, muster certs rotate-ca replaces the CA without downtime.`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return c.recover(cmd.Context()) },

@@ -27,7 +27,7 @@ func (d *diagnosis) workstation() {
 		d.add(Finding{
 			Where: Cluster, Code: PKIOutdated, Needs: PKI, Next: next,
 			What:   fmt.Sprintf("the hosts trust another CA (SHA-256 %.16s...) than the one in %s", recorded[0].CA, w.PKIDir),
-			Remedy: "get the current directory from the workstation that has last changed the CA, or move this one away and run " + next.String(),
+			Remedy: "get the current directory, for example with git pull; if it is lost, run " + next.String(),
 		})
 	case w.Outdated != "" && !d.Listed && len(d.only(func(h host) bool { return !h.Running })) == 0:
 		// All members run and none answers, as after the end of a replacement of the CA.

@@ -20,6 +20,7 @@ func (s *State) Preflight(ctx context.Context) error {
 	if err := preflight.Outdated(s.Run, s.PKI); err != nil {
 		return err
 	}
+	preflight.WarnOfAbandonedCAs(s.Run, s.PKI)
 	found, err := s.Examine(s.Hosts)
 	if err != nil {
 		return err

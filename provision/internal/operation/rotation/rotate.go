@@ -45,6 +45,9 @@ func (r *Rotation) CheckMembers(context.Context) error {
 	if err := preflight.Outdated(r.Run, r.PKI); err != nil {
 		return err
 	}
+	if r.Due == nil { // else the run that does the work warns
+		preflight.WarnOfAbandonedCAs(r.Run, r.PKI)
+	}
 	found, err := preflight.Examiner{Run: r.Run, Store: r.PKI}.Examine(r.Hosts, preflight.Clock, preflight.Privilege, preflight.AsRoot(checkMember))
 	if err != nil {
 		return err
@@ -216,7 +219,7 @@ func (r *Rotation) StartRotation(ctx context.Context) error {
 		return err
 	}
 	r.warnOfOtherCAs()
-	return nil
+	return r.restoreTrust(ctx)
 }
 
 // readRotation reads where the rotation is, and the certificates. What a killed
@@ -264,7 +267,13 @@ func (r *Rotation) TrustNewCA(ctx context.Context) error {
 	if r.HasExpired() {
 		_, hosts = r.splitByHealth(ctx)
 	}
-	return r.awaitLoaded(ctx, hosts, trusts(r.CA.NewClient))
+	if err := r.awaitLoaded(ctx, hosts, trusts(r.CA.NewClient)); err != nil {
+		return err
+	}
+	if err := r.PKI.NoteInstalled(ctx); err != nil {
+		return engine.Local(err)
+	}
+	return nil
 }
 
 func (r *Rotation) installBundle(ctx context.Context, hosts []*engine.Host) error {

@@ -3,6 +3,8 @@ package rotation
 import (
 	"context"
 	"fmt"
+	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,23 +24,39 @@ func (r *Rotation) reviewed() bool {
 
 // checkTrust refuses to install a CA that needs a review, and names every other change of trust.
 func (r *Rotation) checkTrust(ctx context.Context) error {
-	if added := pki.NameCAs(r.PKI.Trusted(), r.InstalledCAs()); len(added) > 0 && r.reviewed() {
-		return hint.Add(fmt.Errorf("%s/ca.crt has the CA %s, which no host trusts", r.Cluster.PKI.Dir, added[0]),
-			"remove it from the file, or review it with muster plan and install it with muster apply")
-	}
 	begun, err := r.PKI.Rotation(ctx)
+	if added := pki.NameCAs(r.PKI.Trusted(), r.InstalledCAs()); len(added) > 0 && r.reviewed() {
+		fix := "remove it from the file, or review it with muster plan and install it with muster apply"
+		if begun.Installed && slices.Equal(added, pki.NameCAs(begun.NewCA)) {
+			fix = "an outdated checkout may have removed it from the hosts: review it with muster plan, " +
+				"install it with muster apply, and run the same command again"
+		}
+		return hint.Add(fmt.Errorf("%s/ca.crt has the CA %s, which no host trusts", r.Cluster.PKI.Dir, added[0]), fix)
+	}
 	r.WarnOfTrust(begun.NewCA, begun.OldCA)
 	return err
 }
 
 // discardUnseenCA gives up a new CA that has reached no host. A run that was killed leaves one, but
-// so can a commit, whose author then has the key.
+// so can a commit, whose author then has the key. A CA that an outdated checkout has removed from the hosts stays:
+// clients may trust it, and would be locked out by another one.
 func (r *Rotation) discardUnseenCA(ctx context.Context) error {
 	begun, err := r.PKI.Rotation(ctx)
-	if err != nil || !r.reviewed() || len(pki.NameCAs(begun.NewCA, r.InstalledCAs())) == 0 {
+	if err != nil || !r.reviewed() || begun.Installed || len(pki.NameCAs(begun.NewCA, r.InstalledCAs())) == 0 {
 		return err
 	}
 	return r.PKI.CancelRotation(ctx)
+}
+
+// restoreTrust repeats the first phase for the hosts from which an outdated checkout has removed the new CA,
+// after that had taken over in the directory and before a host got one of its certificates.
+func (r *Rotation) restoreTrust(ctx context.Context) error {
+	if r.CA.Phase != pki.Issuing {
+		return nil
+	}
+	return r.installBundle(ctx, r.Only(func(h *engine.Host) bool {
+		return len(pki.NameCAs(r.CA.NewCA, []byte(h.Facts.Files[path.Join(desired.PKIDir(r.Cluster), "ca.crt")].Text))) > 0
+	}))
 }
 
 // permitDistrust stops before a phase that would lock out the clients whose files muster has exported.

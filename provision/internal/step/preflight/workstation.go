@@ -18,14 +18,10 @@ import (
 // hosts of another cluster, the error says that instead.
 func Outdated(r *engine.Run, store *pki.Store) (foreign error) {
 	spec, owner := desired.Certificates(r.Cluster), collector.TargetOf(r).Owner()
+	abandoned := AbandonedCAs(r, store)
 	for _, h := range slices.Concat(r.Hosts, r.Absent, r.APIServers) {
-		on := pki.Installed{Host: h.Name, Files: map[string][]byte{}}
-		for name, file := range h.Facts.Files {
-			on.Files[path.Base(name)] = []byte(file.Text)
-		}
-		if h.Facts.Record.Cluster != r.Cluster.Name { // other checks report the CA of another cluster
-			delete(on.Files, "ca.crt")
-		}
+		on := installedOn(r, h)
+		on.Abandoned = abandoned
 		if err := store.Current(spec, on); err != nil {
 			m := owner.Foreign(h.Facts)
 			if m == nil || !slices.ContainsFunc(slices.Concat(r.Hosts, r.Absent), func(h *engine.Host) bool { return owner.Trusts(h.Facts) }) {
@@ -35,6 +31,40 @@ func Outdated(r *engine.Run, store *pki.Store) (foreign error) {
 		}
 	}
 	return foreign
+}
+
+// AbandonedCAs returns the new CAs of rotations that another checkout has begun, if they are known to have signed nothing.
+// A controller that was not read may have a certificate of such a CA, and so may one of a cluster that shares the CA.
+func AbandonedCAs(r *engine.Run, store *pki.Store) []byte {
+	controllers := slices.Concat(r.Hosts, r.Absent)
+	isUnread := func(h *engine.Host) bool { return h.Facts.Files == nil }
+	if len(r.Cluster.Siblings()) > 0 || len(controllers) < len(r.Cluster.Hosts) || slices.ContainsFunc(controllers, isUnread) {
+		return nil
+	}
+	var machines []pki.Installed
+	for _, h := range slices.Concat(controllers, r.APIServers) {
+		machines = append(machines, installedOn(r, h))
+	}
+	return store.AbandonedCAs(machines)
+}
+
+// WarnOfAbandonedCAs names both causes, because only a person can tell a cancelled job from a colleague who is between two phases.
+func WarnOfAbandonedCAs(r *engine.Run, store *pki.Store) {
+	for _, ca := range pki.NameCAs(AbandonedCAs(r, store)) {
+		r.Report(engine.Warning, "certificates", "", "another checkout has begun a rotation to the CA "+ca+
+			", which has signed nothing and will be removed; if that rotation is still under way, stop and run git pull")
+	}
+}
+
+func installedOn(r *engine.Run, h *engine.Host) pki.Installed {
+	on := pki.Installed{Host: h.Name, Files: map[string][]byte{}}
+	for name, file := range h.Facts.Files {
+		on.Files[path.Base(name)] = []byte(file.Text)
+	}
+	if h.Facts.Record.Cluster != r.Cluster.Name { // other checks report the CA of another cluster
+		delete(on.Files, "ca.crt")
+	}
+	return on
 }
 
 // StoreKeys refuses a host that needs the keys of the continuous backup from a workstation that

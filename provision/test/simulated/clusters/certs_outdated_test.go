@@ -64,7 +64,11 @@ func TestOutdatedDirectoryIsRefused(t *testing.T) {
 		}},
 		{"reset", func() error { _, err := provision.Reset(ctx, l.cluster, l.opts, provision.ResetOptions{}); return err }},
 	}
-	for i, change := range []func() error{rotate(pki.Trusting), rotate(pki.Issuing), rotate("")} {
+	// A new CA that has signed nothing is dropped instead: TestNextJobDropsTheCAOfACancelledOne.
+	for i, change := range []func() error{rotate(pki.Issuing), rotate(""), rotate(pki.Issuing)} {
+		if i == 0 {
+			check(rotate(pki.Trusting)())
+		}
 		outdated := filepath.Join(t.TempDir(), "pki")
 		check(os.CopyFS(outdated, os.DirFS(current)))
 		check(change())
@@ -72,11 +76,13 @@ func TestOutdatedDirectoryIsRefused(t *testing.T) {
 		before := state(outdated)
 		for _, c := range commands {
 			if err := c.run(); err == nil || !strings.Contains(err.Error(), "is outdated") || state(outdated) != before {
-				t.Fatalf("%s after phase %d: error %v, changed %t", c.name, i+1, err, state(outdated) != before)
+				t.Fatalf("%s after change %d: error %v, changed %t", c.name, i+1, err, state(outdated) != before)
 			}
 		}
 		l.cluster.PKI.Dir = current
 	}
+
+	check(rotate("")())
 
 	// The copy that has renewed the certificates is lost.
 	l.age(12*time.Hour, false)
