@@ -18,6 +18,7 @@ import (
 const (
 	staysOff           = "stays off"
 	sameAddress        = "the next one has its address"
+	newAddress         = "the next one has a new address"
 	garbledIdentity    = "member.json is overwritten"
 	garbledStore       = "the store is overwritten"
 	deletedLog         = "the log is deleted"
@@ -180,6 +181,7 @@ func (e *episode) setBack(a accident) {
 		for _, m := range victims {
 			if _, err := os.Stat(m.image()); err == nil { // a new machine has none
 				e.roomFor(m, func() { m.loadImage(a.variant == wholeMachine) })
+				m.rolledBack = m.rolledBack || a.variant == wholeMachine
 			}
 		}
 		// Raft keeps a write only if every majority has it. Members without data must not vote.

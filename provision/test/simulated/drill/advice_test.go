@@ -42,21 +42,29 @@ func (r *repair) followFinding(f finding, args []string) {
 	if r.followed == f {
 		r.fail(cmp.Or(r.refusal, noProgress), "%s", describe(f))
 	}
-	healthy := slices.DeleteFunc(r.client.serving(r.machines), func(m *machine) bool { return !m.hasSoundData() })
+	healthy := r.healthyMachines()
 	outcome := r.attempt(args)
 	if strings.Contains(hints(outcome.text), "the same command with --new-ca") { // a question: the key may be kept elsewhere
 		outcome = r.attempt(append(args, "--new-ca"))
 	}
-	for _, removed := range removalLine.FindAllStringSubmatch(outcome.text, -1) {
-		if slices.ContainsFunc(healthy, func(m *machine) bool { return m.address == removed[2] }) {
-			r.fail(healthyRemoved, "%s", removed[1])
-		}
-	}
+	r.checkNoneRemoved(healthy, outcome)
 	// The cluster can change between two commands. A refusal counts if status then says the same.
-	if r.followed, r.refusal = f, ""; outcome.killed {
+	if r.followed, r.refusal = f, ""; outcome.killed || outcome.uncommitted {
 		r.followed = finding{}
 	} else if outcome.code != 0 && outcome.changes == 0 {
 		r.refusal = adviceRefused
+	}
+}
+
+func (e *episode) healthyMachines() []*machine {
+	return slices.DeleteFunc(e.client.serving(e.machines), func(m *machine) bool { return !m.hasSoundData() })
+}
+
+func (e *episode) checkNoneRemoved(healthy []*machine, outcome result) {
+	for _, removed := range removalLine.FindAllStringSubmatch(outcome.text, -1) {
+		if slices.ContainsFunc(healthy, func(m *machine) bool { return m.address == removed[2] }) {
+			e.fail(healthyRemoved, "%s", removed[1])
+		}
 	}
 }
 

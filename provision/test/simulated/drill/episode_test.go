@@ -17,24 +17,25 @@ import (
 type verdict string
 
 const (
-	membersDiffer  verdict = "1 healthy, but the members differ"
-	silentLoss     verdict = "1 healthy, but writes are lost"
-	notServing     verdict = "1 healthy, but it does not work"
-	noWayOut       verdict = "2 no way to a healthy cluster"
-	wrongDemand    verdict = "2 wrong demand"
-	needlessLoss   verdict = "2 needless loss"
-	revisionReused verdict = "3 one revision with two contents"
-	wrongBackup    verdict = "4 the backup does not restore"
-	lastCopy       verdict = "5 last copy deleted"
-	otherChanged   verdict = "6 the other cluster was changed"
-	adviceDiffers  verdict = "7 the commands disagree"
-	adviceRefused  verdict = "7 the suggested command refuses"
-	healthyRemoved verdict = "8 a healthy member is removed"
-	noProgress     verdict = "8 suggested twice without progress"
-	quorumTaken    verdict = "9 a command takes the quorum"
-	calledDead     verdict = "10 a cluster that serves is called dead"
-	workBlocked    verdict = "11 an absent host blocks the work"
-	brokenDrill    verdict = "the episode could not be played"
+	membersDiffer   verdict = "1 healthy, but the members differ"
+	silentLoss      verdict = "1 healthy, but writes are lost"
+	notServing      verdict = "1 healthy, but it does not work"
+	noWayOut        verdict = "2 no way to a healthy cluster"
+	wrongDemand     verdict = "2 wrong demand"
+	needlessLoss    verdict = "2 needless loss"
+	revisionReused  verdict = "3 one revision with two contents"
+	wrongBackup     verdict = "4 the backup does not restore"
+	lastCopy        verdict = "5 last copy deleted"
+	otherChanged    verdict = "6 the other cluster was changed"
+	adviceDiffers   verdict = "7 the commands disagree"
+	adviceRefused   verdict = "7 the suggested command refuses"
+	healthyRemoved  verdict = "8 a healthy member is removed"
+	noProgress      verdict = "8 suggested twice without progress"
+	quorumTaken     verdict = "9 a command takes the quorum"
+	calledDead      verdict = "10 a cluster that serves is called dead"
+	workBlocked     verdict = "11 an absent host blocks the work"
+	checkoutsDiffer verdict = "12 a fresh clone and the workstation disagree"
+	brokenDrill     verdict = "the episode could not be played"
 )
 
 // episode is one cluster from its installation to its repair.
@@ -59,6 +60,11 @@ type episode struct {
 	dataDir string
 	// clientPKI has the certificates of the client, if they are those of an etcd that is adopted.
 	clientPKI string
+
+	// commits are the states of the repository. jobsRun counts the jobs of the plan that are used up, and
+	// lostCommits those whose certificates were lost since the cluster was healthy.
+	commits              []string
+	jobsRun, lostCommits int
 
 	// killAfter is after how many changes the next command is killed; 0 for never.
 	killAfter int

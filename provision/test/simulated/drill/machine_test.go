@@ -34,6 +34,8 @@ type machine struct {
 
 	faults  simulated.Faults
 	damaged bool
+	// rolledBack is set while its records are those of an earlier image.
+	rolledBack bool
 	// lost is set if the operator cannot start it again.
 	lost *loss
 }

@@ -155,7 +155,7 @@ func (e *episode) keepAway(a accident) {
 	}
 	certificates := serverCertificates(present)
 	r := e.work(a)
-	if !checked || r.killed {
+	if !checked || r.killed || r.lostCertificates {
 		e.intact = false
 		return
 	}
@@ -173,7 +173,11 @@ func (e *episode) keepAway(a accident) {
 	e.checkNotCalledDead(e.status())
 	e.startMachines()
 	e.settle(e.machines)
-	if e.command("apply").code > 0 || e.muster("plan").code != 0 {
+	r = e.command("apply")
+	if r.killed || r.lostCertificates {
+		return
+	}
+	if r.code > 0 || e.muster("plan").code != 0 {
 		e.fail(workBlocked, "%s has not caught up with the next apply", away.name)
 	}
 }

@@ -51,6 +51,8 @@ func (e *episode) status() status {
 
 const (
 	maxSteps = 5
+	// stepsForLostCommit are certs recover, and rotate-ca if the key of the CA is lost, too.
+	stepsForLostCommit = 2
 	// patience is how long the operator asks again while muster suggests nothing that can be done.
 	// A member may be starting, or the first backup of a leader may be under way.
 	patience = 30 * time.Second
@@ -81,7 +83,10 @@ type repair struct {
 func (e *episode) repair() bool {
 	r := &repair{episode: e, provided: map[string]bool{}, failures: map[string]int{}}
 	r.findWitnesses()
-	for !r.healthy && !r.blocked {
+	for turn := e.seed; !r.healthy && !r.blocked; turn++ {
+		if turn%2 == 0 { // without a quorum each comparison takes half a minute
+			e.compareCheckouts()
+		}
 		limit := patience
 		if e.store.isDown() {
 			limit = outagePatience
@@ -93,6 +98,7 @@ func (e *episode) repair() bool {
 		}
 	}
 	e.removeObstacles()
+	e.compareCheckouts()
 	e.killAfter, e.intact = 0, r.healthy
 	return r.healthy
 }
@@ -196,14 +202,14 @@ func (r *repair) follow(args []string) {
 
 // attempt runs one suggested command.
 func (r *repair) attempt(args []string) result {
-	if r.steps == maxSteps {
-		r.fail(noWayOut, "after %d steps muster suggests: muster %s", maxSteps, strings.Join(args, " "))
+	if r.steps >= maxSteps+stepsForLostCommit*r.lostCommits {
+		r.fail(noWayOut, "after %d steps muster suggests: muster %s", r.steps, strings.Join(args, " "))
 	}
 	if slices.Contains(confirmation(args), "--yes-lose-writes") || slices.Contains(args, "--new-cluster") || args[0] == "replace" {
 		r.findLosslessWay()
 	}
 	outcome := r.command(args...)
-	if !outcome.killed {
+	if !outcome.killed && !outcome.uncommitted {
 		r.steps++
 	}
 	if failure := strings.Join(args, " ") + outcome.problem(); outcome.code > 0 {
@@ -222,8 +228,11 @@ func (r *repair) finish(s status) {
 	// A directory that has only missed a renewal is a warning, and stays outdated.
 	outdated := slices.ContainsFunc(s.Findings, func(f finding) bool { return f.Code == "pki-outdated" })
 	r.healthy, r.workstation.pkiMissing = true, r.workstation.pkiMissing && outdated
+	if !outdated {
+		r.lostCommits = 0
+	}
 	for _, m := range r.machines {
-		m.damaged = false
+		m.damaged, m.rolledBack = false, false
 		if m.disk != nil && !m.disk.mounted { // it has a new member on its root file system
 			r.t.Cleanup(m.disk.discard)
 			m.disk = nil
@@ -255,17 +264,18 @@ func confirmation(args []string) []string {
 // lossWarning finds the line for the script of the episode.
 var lossWarning = regexp.MustCompile(`.*(\bLOST\b|  lost: +[^n ]|has writes that this source lacks).*`)
 
-// command runs a command that changes something, and checks that it keeps the quorum and every last copy.
-func (e *episode) command(args ...string) result {
+// checkedCommand checks that a command keeps the quorum and every last copy.
+func (e *episode) checkedCommand(j job, args []string) result {
 	if args[0] == "apply" && e.hasNoTrace() {
 		e.note("no host, workstation or store knows that the cluster has existed")
 		e.model.forget(e.model.sent())
 	}
 	before := e.allCopies()
-	r := e.keepingQuorum(args, func() result { return e.answer(args) })
+	e.note("muster %s", strings.Join(args, " "))
+	r := e.keepingQuorum(args, func() result { return e.inJob(j, func() result { return e.answer(args) }) })
 	switch {
 	case r.killed:
-		e.note("  killed after %d changes", e.killAfter)
+		e.note("  killed after %d changes", r.changes)
 		e.killAfter = 0
 	case r.code != 0:
 		e.note("  %s", r.problem())
@@ -278,7 +288,6 @@ func (e *episode) command(args ...string) result {
 
 // answer runs a command up to its question, reads what it says, and runs it again with the answer.
 func (e *episode) answer(args []string) result {
-	e.note("muster %s", strings.Join(args, " "))
 	var announced set
 	earlier := e.model.sent()
 	defer func() {

@@ -69,7 +69,8 @@ func (e *episode) try(inventory string, args ...string) {
 		args = append(args, "--timeout", briefly)
 	}
 	args = slices.Concat(args, confirmation(args), []string{"-f", inventory})
-	if r := e.keepingQuorum(args, func() result { return e.muster(args...) }); r.code != 0 {
+	run := func() result { return e.inJob(e.setupJob(), func() result { return e.muster(args...) }) }
+	if r := e.keepingQuorum(args, run); r.code != 0 {
 		e.note("  %s", r.problem())
 	}
 }
@@ -77,7 +78,7 @@ func (e *episode) try(inventory string, args ...string) {
 // makeCopy runs a restore or a recovery beside the cluster of the episode.
 func (e *episode) makeCopy(inventory string, args ...string) {
 	e.note("muster %s -f %s", strings.Join(args, " "), inventory)
-	r := e.muster(slices.Concat(args, confirmation(args), []string{"-f", inventory})...)
+	r := e.inJob(e.setupJob(), func() result { return e.muster(slices.Concat(args, confirmation(args), []string{"-f", inventory})...) })
 	if r.code != 0 || strings.Contains(r.text, "must stay off") {
 		e.fail(otherChanged, "the command fails, or says that the original must stay off: %s", r.problem())
 	}
@@ -164,12 +165,13 @@ func (e *episode) useOldInventory(a accident) {
 	if adds {
 		e.machines = append(slices.Clone(before), e.newMachine("controller-9", nil))
 		e.writeInventory()
-		e.mustRun("apply", "--yes")
+		e.mustApply()
 	} else {
 		e.mustRun("remove", "controller-0", "--yes", "--data")
+		e.decommission(e.machines[0])
 		e.machines[0] = e.newMachine("controller-0", nil)
 		e.writeInventory()
-		e.mustRun("apply", "--yes")
+		e.mustApply()
 	}
 	members := e.stateOf(e.workstation.inventory())
 	e.try(file, "replace", "controller-0")
@@ -179,9 +181,18 @@ func (e *episode) useOldInventory(a accident) {
 	}
 	e.mustNeedInventory(file)
 	if adds { // the same inventory, written on purpose
+		added := e.machines[len(before)]
 		e.machines = before
 		e.writeInventory()
-		e.mustRun("apply", "--yes")
+		e.mustApply()
+		e.decommission(added)
+	}
+}
+
+// decommission turns off a machine that has left. An earlier commit still lists it, and its apply would add it again.
+func (e *episode) decommission(m *machine) {
+	if e.jobs != nil {
+		m.stop()
 	}
 }
 

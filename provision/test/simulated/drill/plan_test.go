@@ -26,6 +26,8 @@ type plan struct {
 	// mistake happens to the healthy cluster, before the accidents. It has no cause if there is none.
 	mistake   accident
 	accidents []accident
+	// jobs say where the commands run, in their order. Without any, all run on the workstation.
+	jobs []job
 }
 
 // kind is a kind of accident.
@@ -54,7 +56,7 @@ type accident struct {
 func kinds() []kind {
 	return []kind{
 		{name: "host killed", weight: 2, ofHosts: true, cause: (*episode).kill, variants: []string{staysOff, "boots again"}},
-		{name: "host destroyed", weight: 4, ofHosts: true, cause: (*episode).destroy, variants: []string{sameAddress, "the next one has a new address"}},
+		{name: "host destroyed", weight: 4, ofHosts: true, cause: (*episode).destroy, variants: []string{sameAddress, newAddress}},
 		{name: "host returns later", weight: 3, ofHosts: true, cause: (*episode).loseForNow},
 		{name: "data emptied", weight: 4, ofHosts: true, cause: (*episode).empty},
 		{name: "data unmounted", weight: 2, ofHosts: true, disks: true, cause: (*episode).unmount},
@@ -106,6 +108,12 @@ func writtenPlans() map[uint64]plan {
 		9914: {members: 1, snapshot: true, scheduled: true, accidents: []accident{unrepaired(of("slow link", noWork)), of("data emptied", "", 0)}},
 		9921: {members: 3, etcd: true, accidents: []accident{of(quotaFull, "")}},
 		9922: {members: 3, etcd: true, accidents: []accident{of("data damaged", garbledStore, 1)}},
+		9931: {members: 3, jobs: []job{{cancelledJob, 2}}, accidents: []accident{of("workstation outdated", newCA), of("data emptied", "", 1)}},
+		9932: {members: 1, jobs: []job{{where: cancelledJob}}, accidents: []accident{of("workstation outdated", newCA)}},
+		9933: {
+			members: 3, jobs: []job{{where: cancelledJob}, {where: outdatedClone}},
+			accidents: []accident{of("host destroyed", newAddress, 0), of("command killed", "apply")},
+		},
 		9915: {members: 1, continuous: true, snapshot: true, accidents: []accident{unrepaired(of("data emptied", "", 0)), of("backup store hidden", noWork)}},
 	}
 }
@@ -123,6 +131,7 @@ func planOf(seed uint64) plan {
 		}
 		p.etcd, p.continuous = true, false
 	}
+	p.jobs = drawJobs(seed, p.members)
 	return p
 }
 
@@ -230,7 +239,7 @@ func (p plan) String() string {
 	words := []string{fmt.Sprintf("members: %d", p.members)}
 	for word, set := range map[string]bool{
 		"data on mount points": p.disks, "continuous backup": p.continuous, "saved snapshot": p.snapshot,
-		"scheduled snapshot": p.scheduled, "writes during commands": p.busy, "etcd": p.etcd,
+		"scheduled snapshot": p.scheduled, "writes during commands": p.busy, "etcd": p.etcd, "pipeline": p.jobs != nil,
 	} {
 		if set {
 			words = append(words, word)

@@ -76,6 +76,9 @@ func (p plan) features() []string {
 		}
 		names = append(names, a.name)
 	}
+	for _, j := range p.jobs {
+		names = append(names, j.where)
+	}
 	return slices.Compact(slices.Sorted(slices.Values(names)))
 }
 
@@ -84,7 +87,7 @@ func TestSampleCoversEveryAccident(t *testing.T) {
 	for _, seed := range sample(randomtest.New(t)) {
 		seen = append(seen, planOf(seed).features()...)
 	}
-	want := []string{"1", "3", "5"}
+	want := []string{"1", "3", "5", outdatedClone, cancelledJob}
 	for _, k := range slices.Concat(kinds(), laterKinds(), mistakeKinds(), obstacleKinds()) {
 		want = append(want, k.name)
 	}

@@ -116,6 +116,8 @@ func (e *episode) writeInventoryOf(file string, machines []*machine) {
 type result struct {
 	code   int
 	killed bool
+	// uncommitted says that the job has not pushed, and lostCertificates that it has changed some.
+	uncommitted, lostCertificates bool
 	// changes counts those on hosts.
 	changes int
 	stdout  []byte
@@ -175,9 +177,17 @@ func (e *episode) muster(args ...string) result { return e.run(0, e.programs.mus
 
 func (e *episode) mustRun(args ...string) {
 	e.note("muster %s", strings.Join(args, " "))
-	if r := e.muster(args...); r.code != 0 {
+	if r := e.inJob(e.setupJob(), func() result { return e.muster(args...) }); r.code != 0 {
 		e.fail(brokenDrill, "%s", r.problem())
 	}
+}
+
+// mustApply lets a job try a change of the inventory first, which may not commit.
+func (e *episode) mustApply() {
+	if e.jobs != nil {
+		e.command("apply")
+	}
+	e.mustRun("apply", "--yes")
 }
 
 // bothOutputs collects the text of a command.
