@@ -163,11 +163,15 @@ func TestTeamsPage(t *testing.T) {
 	t.Parallel()
 	page := manual.Read(t, "../../docs/security.md")
 	w := newTeam(t, page.File("yaml", ""))
-	sessions := slices.DeleteFunc(page.Blocks, func(b *manual.Block) bool { return b.Language != "console" })
+	// make test-manual moves the cluster, on real hosts.
+	sessions := slices.DeleteFunc(page.Blocks, func(b *manual.Block) bool { return b.Language != "console" || b.Heading == "Move to new machines" })
 	for i, session := range sessions {
 		if i == len(sessions)-1 {
 			w.checkMissingSecrets()
 			w.loseEverything()
+		}
+		if who := session.Steps()[0].Who; strings.HasSuffix(who, "-job") {
+			w.expect(who, "find . -mindepth 1 -delete && git clone --quiet ../../origin .")
 		}
 		for _, step := range session.Steps() {
 			step.Run(t, w.shell)

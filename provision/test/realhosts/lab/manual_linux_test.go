@@ -84,6 +84,7 @@ func TestManual(t *testing.T) {
 			t.Errorf("the key has not survived the loss of the cluster:\n%s", out)
 		}
 	})
+	part(t, "pipeline", func(t *testing.T) { newReader(t, 10, 11, 12).followPipeline() })
 	part(t, "adoption", func(t *testing.T) {
 		r := newReader(t, 11, 12, 13)
 		r.startEtcd()
