@@ -56,9 +56,9 @@ inventory, and resumes a run that failed or was killed.
     --yes-outage CLUSTER. All members then stop, and start again with all writes.
   - A minority of hosts that cannot be reached, or fail a check, is left out. apply
     makes the changes that cannot cost the quorum, and exits with 1.
-  - If no host has data, but this workstation or the continuous backup shows that
-    the cluster existed, apply stops. So it does if one of them cannot be read.
-    Run muster restore, or pass --new-cluster.
+  - If no host has data, but the certificate directory, the state file or the
+    continuous backup shows that the cluster existed, apply stops. So it does if one
+    of them cannot be read. Run muster restore, or pass --new-cluster.
   - The exit code is 1 if status would report a problem afterwards.
 
 An inventory can have several clusters, one per YAML document, and --file can be

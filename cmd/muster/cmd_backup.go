@@ -28,9 +28,9 @@ func newBackupCommand(a *app) *cobra.Command {
 	var unencrypted bool
 	cmd := &cobra.Command{
 		Use:     "backup [DIR|FILE]",
-		Short:   "save a verified snapshot of the cluster on this workstation",
+		Short:   "save a verified snapshot of the cluster in a local file",
 		Example: "  muster backup\n  muster backup /srv/snapshots --keep 14",
-		Long: `backup saves a snapshot of the cluster on this workstation and verifies it. The
+		Long: `backup saves a snapshot of the cluster in a local file and verifies it. The
 snapshot comes from a member that responds, a follower if possible, and contains
 every write that was acknowledged before. The file appears under its name only
 after its checksum and all its keys have been checked. FILE.json beside it

@@ -25,7 +25,7 @@ func newBackupListCommand(a *app) *cobra.Command {
 	var source backups.Source
 	cmd := &cobra.Command{
 		Use:     "list [LOCATION]",
-		Short:   "list the snapshots on this workstation and on the hosts, and the times in the continuous backup",
+		Short:   "list the local snapshots, those on the hosts, and the times in the continuous backup",
 		Example: "  muster backup list",
 		Long: `list prints the snapshots that muster backup has saved beside the inventory, the times
 for which the continuous backup has every state, the snapshots that apply, restore,

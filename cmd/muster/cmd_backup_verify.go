@@ -29,7 +29,7 @@ func newBackupVerifyCommand(a *app) *cobra.Command {
 		Long: `verify restores a backup to a simulated host on this machine, and compares the hash of
 all keys with that of the cluster at the same revision. Without an argument it takes the
 newest state in the backup location, or else the newest snapshot of the present history,
-on this workstation or on a host. The cluster is only read.
+beside the inventory or on a host. The cluster is only read.
 The exit code is 1 if the keys differ, or if the continuous backup is
 late, has a gap or cannot be compared. A file is also verified when no member answers; the
 output then says that the keys were not compared. verify says how old the backup is, and

@@ -26,9 +26,9 @@ func newCertsCommand(a *app) *cobra.Command {
 		Use:     "certs",
 		Short:   "check, renew, replace and export certificates",
 		Example: "  muster certs check",
-		Long: `certs manages the certificates of a cluster. They are stored in a directory on
-this workstation (pki.dir in the inventory) together with the CA key, which
-never leaves the workstation.
+		Long: `certs manages the certificates of a cluster. They are stored in the certificate
+directory (pki.dir in the inventory) together with the CA key, which muster never
+copies to a host.
 
 If the CA key is encrypted, muster decrypts it only to sign certificates. It asks
 for the passphrase on the terminal or reads it from MUSTER_CA_PASSPHRASE. It
@@ -56,7 +56,7 @@ var (
 func newCertsRecoverCommand(c certs) *cobra.Command {
 	return &cobra.Command{
 		Use:     "recover",
-		Short:   "restore lost certificates on this workstation from the hosts",
+		Short:   "restore a lost or outdated certificate directory from the hosts",
 		Example: "  muster certs recover",
 		Long: `recover copies the certificates and keys that are missing in the certificate
 directory from the hosts, and those that another checkout has renewed. If that
@@ -158,9 +158,9 @@ func newCertsEncryptCommand(c certs) *cobra.Command {
 	var passphrase bool
 	cmd := &cobra.Command{
 		Use:     "encrypt-key",
-		Short:   "encrypt the CA key on this workstation",
+		Short:   "encrypt the CA key in the certificate directory",
 		Example: "  muster certs encrypt-key --passphrase",
-		Long: `encrypt-key encrypts the CA key on this workstation with age: for recipients
+		Long: `encrypt-key encrypts the CA key in pki.dir with age: for recipients
 ("age1...", as printed by age-keygen), or with a passphrase. It asks for the
 passphrase twice on the terminal, or reads it from MUSTER_CA_NEW_PASSPHRASE. If
 the key is already encrypted, it is encrypted again. The key of a new CA that

@@ -20,9 +20,9 @@ import (
 func newCertsCheckCommand(c certs) *cobra.Command {
 	return &cobra.Command{
 		Use:     "check",
-		Short:   "check every certificate on this workstation, on the hosts and in use",
+		Short:   "check every certificate in the certificate directory, on the hosts and in use",
 		Example: "  muster certs check",
-		Long: `check inspects every certificate on this workstation, in the files of the hosts,
+		Long: `check inspects every certificate in the certificate directory, on the hosts,
 and as served on every port of every member. It prints all problems. -o wide, or
 a pipe, adds the subject, the issuer and the expiry date of each certificate. It
 changes nothing. The exit code is 1 if there is a problem.`,

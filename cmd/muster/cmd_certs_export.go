@@ -30,7 +30,7 @@ directory, or as a tar archive to standard output:
     muster certs export --client backup - | ssh host tar -x -C /etc/backup/pki
 
 --client creates a certificate for another client, with NAME as its common name.
-It is kept on this workstation in clients/, and renewed and replaced with all
+It is kept in clients/ of pki.dir, and renewed and replaced with all
 others. The exported files are not: status, certs check and certs renew say when
 to export them again. Keys are written in PKCS#8. export never overwrites a ca.crt
 of another CA.

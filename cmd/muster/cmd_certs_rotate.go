@@ -43,7 +43,7 @@ command again to resume it.
 
 Other clients, such as a kube-apiserver, need new files between the phases:
 
-    after trust   the ca.crt of this workstation, which contains both CAs
+    after trust   the ca.crt of the certificate directory, which contains both CAs
     after issue   certificates of the new CA (muster certs export)
 
 rotate-ca asks before each phase. Use --yes to skip this, or --until to end after a

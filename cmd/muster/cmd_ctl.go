@@ -34,7 +34,7 @@ client certificate of the cluster:
     muster ctl -- member list -w table
     muster ctl -- get --prefix --keys-only /registry/pods
 
-If this workstation reaches no client port, ctl connects through SSH. The endpoints
+If ctl reaches no client port directly, it connects through SSH. The endpoints
 are then local ports, and --endpoints can name one member. The exit code is that of
 the client.`,
 		Args: func(_ *cobra.Command, args []string) error {

@@ -30,8 +30,8 @@ func newHealCommand(a *app) *cobra.Command {
   - It renews certificates that have less than a third of their lifetime left.
 
 heal works on the clusters that have heal: true in the inventory. It needs the CA
-key, which is only on this workstation, so run it here: from a timer, or with
---every until it is interrupted. The hooks of replace and certs run as usual.
+key, which no host has, so run it beside the certificate directory: from a timer, or
+with --every until it is interrupted. The hooks of replace and certs run as usual.
 
 heal makes no other changes. It does not replace a damaged member if the hosts also
 differ from the inventory, or if the same host had a damaged member within the last

@@ -106,7 +106,7 @@ func (a *app) procedureCommand(script scriptWriter, use, purpose, details string
 		Example: "  muster kubeadm " + example.Replace(use) + " >steps.sh",
 		Short:   "print the commands that " + purpose,
 		Long: "The output is a shell script with the commands that " + purpose +
-			".\nRead it, and run it on this workstation. Printing it contacts no host.\n\n" + details,
+			".\nRead it, and run it where you run muster. Printing it contacts no host.\n\n" + details,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return usage.Error(fmt.Errorf("kubeadm %s needs one argument", cmd.Name()), "run muster kubeadm "+use)

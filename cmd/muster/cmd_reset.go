@@ -36,7 +36,7 @@ Take single hosts out with muster remove.
 With --data, reset deletes the scheduled snapshots of a copy, and those on the former
 hosts of a cluster that continues elsewhere. Otherwise they stay: reset names them,
 and the command that deletes them.
-The CA and the certificates on this workstation are always kept.`,
+The CA and the certificates in the certificate directory are always kept.`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.reset(cmd.Context(), flags, data) },
 	}

@@ -63,8 +63,8 @@ the cluster was created again, restore lists them and asks; scripts pass --histo
 If a host has data, restore shows what will be lost, and asks for the
 name of the cluster (scripts: --yes-lose-writes CLUSTER). Each host builds the new database
 beside its running member. Then restore stops all members, moves their data aside and
-starts a cluster with a new cluster ID. Afterwards it saves the replaced state on this
-workstation, and prints the command that returns to it. The old data stays on the
+starts a cluster with a new cluster ID. Afterwards it saves the replaced state as a
+snapshot, and prints the command that returns to it. The old data stays on the
 hosts, in a directory with the suffix .before-restore- and the time. Delete it when you
 no longer need it.
 
@@ -83,7 +83,7 @@ Restart other controller managers yourself, or Services keep their old endpoints
 
 Revisions: clients, such as a kube-apiserver and its watchers, may have seen
 revisions that are not in the snapshot. Therefore the new cluster starts 1000000000
-above the highest revision that members, hosts, backups or this workstation know of,
+above the highest revision that members, hosts, backups or the state file know of,
 and its history starts there. Clients then read everything again.
 The margin is enough for 1500 writes per second for a week. With
 --bump-revision N the cluster starts at the revision of the snapshot plus N. With 0,

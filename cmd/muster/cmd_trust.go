@@ -27,9 +27,9 @@ func newTrustCommand(a *app) *cobra.Command {
 		Use:     "trust",
 		Short:   "add the SSH host keys of new hosts to the inventory",
 		Example: "  muster trust",
-		Long: `trust connects to every host, without logging in, and lists the host keys that this
-workstation does not know. After your confirmation it writes them into the inventory
-as hostKey. Everything else in the file stays as it is.
+		Long: `trust connects to every host, without logging in, and lists the host keys that are
+neither in the inventory nor in known_hosts. After your confirmation it writes them
+into the inventory as hostKey. Everything else in the file stays as it is.
 
 Compare the fingerprints on the console of each host before you confirm. trust never
 replaces a key that is already known: a changed key is an error.`,

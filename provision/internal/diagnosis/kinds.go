@@ -572,7 +572,7 @@ func table() []rule {
 				Cause: "The [keys of Kubernetes](kubernetes.md#save-the-keys-of-kubernetes) are not saved yet, so a backup does not bring it back.",
 				Fix:   "`apply`, when the control plane runs."},
 			{Code: CAKeyCopy, Only: Apply, Effects: Ignorable,
-				Cause: "The only copy of the CA key is on this workstation.",
+				Cause: "The only copy of the CA key is in the certificate directory.",
 				Fix:   "Copy the certificate directory."},
 			{Code: NoAlerts, Only: Apply, Effects: Ignorable,
 				Cause: "No alert reports a failed member.",
