@@ -36,7 +36,17 @@ func WithArchive(ctx context.Context, o Options, place archive.Place, do func(ar
 // withArchiveOf is WithArchive that also reads a directory which only the hosts have.
 func withArchiveOf(ctx context.Context, cluster *inventory.Cluster, o Options, place archive.Place, do func(archive.Reader) error) error {
 	if !datasource.OnHosts(cluster, place) {
-		return datasource.Here(ctx, newPrograms(o.withDefaults()), cluster.Backup, place, do)
+		err := datasource.Here(ctx, newPrograms(o.withDefaults()), cluster.Backup, place, do)
+		if !datasource.HostsMayRead(cluster, place, err) || ctx.Err() != nil {
+			return err
+		}
+		_ = withReachable(ctx, "backup", cluster, o, func(s *converge.State) error { // without a host, the first error stands
+			tools := datasource.Reader{Unlocked: true}
+			defer tools.TidyAll(ctx, s.Run)
+			err = datasource.ThroughHost(ctx, s.Sources(), &tools, err, do)
+			return nil
+		})
+		return err
 	}
 	return withReachable(ctx, "backup", cluster, o, func(s *converge.State) error {
 		tools := datasource.Reader{Unlocked: true}

@@ -73,5 +73,5 @@ func listLocation(ctx context.Context, cluster *inventory.Cluster, r archive.Rea
 	windows, stored, err := r.Catalog(ctx)
 	known := collector.ReadLedger(cluster).Value // without it the operator chooses among more histories
 	archive.MarkReplaced(windows, append(known.Replaced, known.ClusterID))
-	return catalog.Catalog{}.WithLocation(r.Place.URL, windows, nil), stored, err
+	return catalog.Catalog{}.WithLocation(r.Place.URL, windows, nil), stored, datasource.Unlisted(err)
 }

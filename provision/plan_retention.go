@@ -12,11 +12,13 @@ import (
 
 	"muster/provision/archive"
 	"muster/provision/base/plural"
+	"muster/provision/internal/catalog"
 	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/desired"
+	"muster/provision/internal/step/datasource"
 )
 
 // retentionFlag is a flag of musterd, or of the sender of an etcd.
@@ -70,7 +72,7 @@ func foreseeRetention(ctx context.Context, s *converge.State, o Options) error {
 	b, objects := s.Cluster.Backup, 0
 	err := withArchiveOf(ctx, s.Cluster, o, ArchivePlace(s.Cluster), func(r archive.Reader) (err error) {
 		objects, err = r.Expired(ctx, b.Reach.Duration(), b.KeepDaily, b.KeepMonthly)
-		return err
+		return datasource.Unlisted(err)
 	})
 	cause := fmt.Sprintf("the new retention will delete %s in %s after the next snapshot", plural.Of(objects, "object"), b.To)
 	switch {
@@ -91,8 +93,8 @@ func judgeScheduled(ctx context.Context, s *converge.State) (judged []error) {
 		if keep == 0 || int64(keep) >= installed["keep"] {
 			continue
 		}
-		listed := collector.ReadScheduled(ctx, s.Cluster, collector.TargetHost(h))
-		own := slices.DeleteFunc(listed.Value, func(m collector.Snapshot) bool { return m.Member != h.Name })
+		listed := collector.ReadSnapshots(ctx, s.Cluster, collector.TargetHost(h))
+		own := slices.DeleteFunc(listed.Value, func(e catalog.Entry) bool { return e.Automatic || e.Manifest.Member != h.Name })
 		cause := fmt.Sprintf("the new retention will delete %d of the %d scheduled snapshots on %s", len(own)-keep, len(own), h.Name)
 		if listed.State == collector.Failed {
 			cause = fmt.Sprintf("it is unknown how many scheduled snapshots on %s the new retention will delete: %s", h.Name, listed.Error)

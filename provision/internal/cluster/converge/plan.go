@@ -80,7 +80,7 @@ func (s *State) MakePlan(ctx context.Context) error {
 		return s.unfit // no other host needs a change
 	}
 	s.Plan = p
-	for _, risk := range s.judgeNames(s.Bundle) {
+	for _, risk := range slices.Concat(s.judgeNames(s.Bundle), s.judgeTrust()) {
 		s.planner().foresee(risk)
 	}
 	if s.ServerChange != nil {

@@ -4,12 +4,16 @@ import (
 	"crypto/x509"
 	"path"
 	"slices"
+	"time"
 
 	"github.com/cloudflare/cfssl/helpers"
 
 	"muster/pki"
+	"muster/pki/pemfile"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/desired"
+	"muster/provision/internal/step/preflight"
 )
 
 // InstalledCAs returns the CAs that some host trusts, in PEM.
@@ -36,6 +40,27 @@ func (s *State) WarnOfTrust(expected ...[]byte) {
 	for _, ca := range pki.NameCAs(installed, append(expected, wanted)...) {
 		s.Report(engine.Warning, "certificates", "", "ca.crt no longer has the CA "+ca+", whose certificates lose access")
 	}
+}
+
+// judgeTrust returns a risk for each CA that the members would stop trusting. It leaves out those that a rotation has dropped or
+// never used, and those that have expired.
+func (s *State) judgeTrust() (risks []error) {
+	wanted := s.PKI.Trusted()
+	if wanted == nil {
+		return nil
+	}
+	var installed []byte
+	for _, h := range s.Only(func(h *engine.Host) bool { return hasBegun(h) && h.Facts.Record.Cluster == s.Cluster.Name }) {
+		for _, ca := range pemfile.Certificates([]byte(h.Facts.Files[path.Join(desired.PKIDir(s.Cluster), "ca.crt")].Text)) {
+			if time.Now().Before(ca.NotAfter) {
+				installed = append(installed, helpers.EncodeCertificatePEM(ca)...)
+			}
+		}
+	}
+	for _, ca := range pki.NameCAs(installed, wanted, pki.FormerCAs(s.Cluster.PKI.Dir), preflight.AbandonedCAs(s.Run, s.PKI)) {
+		risks = append(risks, Risk(diagnosis.CARemoved, "ca.crt no longer has the CA "+ca+", whose certificates lose access"))
+	}
+	return risks
 }
 
 // acceptsNewPeers reports whether a member with its installed files and the new members trust each other. They do

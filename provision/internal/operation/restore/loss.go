@@ -130,16 +130,15 @@ func (s *Restore) foreseeNewer(ctx context.Context) error {
 	return s.Foresee(diagnosis.Allow(back, seen.Observation))
 }
 
-// permitLoss is Confirm for hosts without data.
+// permitLoss is Confirm for hosts without data. A refusal must have the loss, too, so the warning comes first.
 func (s *Restore) permitLoss(ctx context.Context) error {
-	if err := s.Permit(ctx); err != nil || !s.plan().LosesWrites || s.Copy.Is {
-		return err
+	if s.plan().LosesWrites && !s.Copy.Is {
+		seen := s.evidence(ctx)
+		if seen.Workstation.Deleted.IsZero() || seen.Ledger.Revision > s.Saved.Revision { // else it is the way back of a reset
+			s.Report(engine.Warning, "confirm", "", fmt.Sprintf("the snapshot ends at revision %d: ALL WRITES SINCE THEN ARE LOST", s.Saved.Revision))
+		}
 	}
-	seen := s.evidence(ctx)
-	if seen.Workstation.Deleted.IsZero() || seen.Ledger.Revision > s.Saved.Revision { // else it is the way back of a reset
-		s.Report(engine.Warning, "confirm", "", fmt.Sprintf("the snapshot ends at revision %d: ALL WRITES SINCE THEN ARE LOST", s.Saved.Revision))
-	}
-	return nil
+	return s.Permit(ctx)
 }
 
 // Begins reports whether this run creates a cluster, and does not go on with that of an interrupted one.

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path"
 	"path/filepath"
@@ -119,7 +120,11 @@ var ErrEmpty = hint.Add(errors.New("there is no backup"),
 // must be known. The caller tidies up after the tools.
 func WithBackup(ctx context.Context, s *Run, tools *Reader, place archive.Place, do func(archive.Reader) error) error {
 	if !OnHosts(s.Cluster, place) {
-		return Here(ctx, s.Programs.Source, s.Cluster.Backup, place, do)
+		err := Here(ctx, s.Programs.Source, s.Cluster.Backup, place, do)
+		if HostsMayRead(s.Cluster, place, err) && ctx.Err() == nil {
+			return ThroughHost(ctx, s, tools, err, do)
+		}
+		return err
 	}
 	h, err := Newest(ctx, s.Run, place.URL)
 	if err != nil {
@@ -132,7 +137,7 @@ func WithBackup(ctx context.Context, s *Run, tools *Reader, place archive.Place,
 	if err != nil {
 		return err
 	}
-	return do(archive.Reader{Program: program, Place: place, Host: host{h}})
+	return do(archive.Reader{Program: program, Place: place, Host: host{Host: h}})
 }
 
 // newestScript prints the last log and the last snapshot of each series in the directory $1, and "head" if it has one.
@@ -182,29 +187,38 @@ func Newest(ctx context.Context, r *engine.Run, dir string) (best *engine.Host, 
 }
 
 // host implements archive.Host.
-type host struct{ *engine.Host }
+type host struct {
+	*engine.Host
+	// bucket has the settings and the keys with which the host reads a bucket; nil for a directory.
+	bucket *inventory.Backup
+}
 
 func (h host) Run(ctx context.Context, command []string, file string) (stdout, stderr string, err error) {
+	var keys io.Reader
+	if h.bucket != nil {
+		with := withStore(h.bucket, "", command[:2], command[2:]...)
+		command, keys = append([]string{"sh", "-c", with.Script, "sh"}, with.Args...), with.Stdin
+	}
 	if file == "" {
-		return h.run(ctx, `exec "$@"`, command...)
+		return h.run(ctx, keys, `exec "$@"`, command...)
 	}
 	dir := hostdata.ArchivePrefix + rand.Text()
 	saved := path.Join(dir, "state.db")
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
 		defer cancel()
-		_, _, failed := h.run(ctx, `rm -rf -- "$1"`, dir)
+		_, _, failed := h.run(ctx, nil, `rm -rf -- "$1"`, dir)
 		err = cmp.Or(err, failed)
 	}()
-	stdout, stderr, err = h.run(ctx, `umask 077; mkdir "$1" && shift && exec "$@"`, append(append([]string{dir}, command...), saved)...)
+	stdout, stderr, err = h.run(ctx, keys, `umask 077; mkdir "$1" && shift && exec "$@"`, append(append([]string{dir}, command...), saved)...)
 	if err == nil {
 		err = Fetch(ctx, h.Host, saved, file)
 	}
 	return stdout, stderr, err
 }
 
-func (h host) run(ctx context.Context, script string, args ...string) (stdout, stderr string, err error) {
-	result, err := runMetered(ctx, h.Host, remote.Command{Label: "read the continuous backup", Script: script, Args: args})
+func (h host) run(ctx context.Context, input io.Reader, script string, args ...string) (stdout, stderr string, err error) {
+	result, err := runMetered(ctx, h.Host, remote.Command{Label: "read the continuous backup", Script: script, Args: args, Stdin: input})
 	if failed, ok := errors.AsType[*remote.CommandError](err); ok {
 		stderr = failed.Stderr
 	}
@@ -223,7 +237,7 @@ func Spans(ctx context.Context, s *Run, tools *Reader) (spans []archive.Span, er
 		if spans, _, err = r.Catalog(ctx); errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			err = fmt.Errorf("no answer within %v", patience)
 		}
-		return err
+		return Unlisted(err)
 	})
 	if errors.Is(err, ErrEmpty) {
 		return nil, nil

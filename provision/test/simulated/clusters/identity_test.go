@@ -3,6 +3,7 @@ package clusters
 import (
 	"context"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -125,6 +126,10 @@ func TestAutomaticSnapshotsOutliveTheCheckout(t *testing.T) {
 	l.put(0, "k2", "before the restore")
 	l.mustRestore(empty.Path, agree)
 	file := kept()
+	listed := provision.ListBackups(l.context(), l.cluster, l.opts, provision.ArchivePlace(l.cluster))
+	if !slices.ContainsFunc(slices.Concat(listed.Scheduled, listed.Automatic), func(m snapshot.Manifest) bool { return m.Path == file }) {
+		t.Errorf("backup list lacks %s: %+v", file, listed)
+	}
 	l.mustRestore(file, agree)
 	l.mustHaveKeys("k1", "k2")
 }

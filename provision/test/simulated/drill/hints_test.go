@@ -57,6 +57,20 @@ func (e *episode) chooseHistory(hint string) (history string) {
 	return history
 }
 
+func TestNamedFlags(t *testing.T) {
+	for hint, want := range map[string]string{
+		"run it on a terminal, or pass --yes":                                      "--yes",
+		"run it on a terminal, or pass --yes; muster plan shows the changes":       "--yes",
+		"pass --copy; to accept the loss, pass --yes-lose-writes a":                "--yes-lose-writes a",
+		"to accept them all, pass --yes-lose-writes a --accept-risk only-copy,b-c": "--yes-lose-writes a --accept-risk only-copy,b-c",
+		"pass --new-ca": "",
+	} {
+		if got := strings.Join(namedFlags(result{code: 1, text: "error: no\nhint: " + hint + "\n"}), " "); got != want {
+			t.Errorf("%q: got %q, want %q", hint, got, want)
+		}
+	}
+}
+
 func TestCommandIn(t *testing.T) {
 	for text, want := range map[string]string{
 		"restore the directory, or run muster replace controller-1 to create the member": "replace controller-1",

@@ -5,6 +5,7 @@ package drill
 import (
 	"encoding/json"
 	"maps"
+	"os"
 	"path"
 	"path/filepath"
 	"regexp"
@@ -286,7 +287,7 @@ func (e *episode) checkedCommand(j job, args []string) result {
 	return r
 }
 
-// answer runs a command up to its question, reads what it says, and runs it again with the answer.
+// answer runs a command up to its refusal, reads what that says, and runs it again with only the flags that it names.
 func (e *episode) answer(args []string) result {
 	var announced set
 	earlier := e.model.sent()
@@ -298,26 +299,63 @@ func (e *episode) answer(args []string) result {
 	if e.busy {
 		defer e.client.keepWriting()()
 	}
-	flags := confirmation(args)
-	if flags != nil && args[0] != "certs" && (args[0] != "apply" || slices.Contains(args, "--new-cluster")) {
-		first := e.run(e.killAfter, e.programs.muster, args...)
-		asks := first.code > 0 && strings.Contains(hints(first.text), "--yes")
-		// A restore of the best source on the emptied hosts of the cluster only warns, and can fail after it has replaced the data.
-		showsLoss := asks && !strings.Contains(hints(first.text), "to accept the loss")
-		if warning := lossWarning.FindString(first.text); warning != "" && (showsLoss || stopsMembers(first)) {
-			e.note("  %s", warning)
-			announced = e.model.announcedIn(first.text, e.writesOn)
-		}
-		if !asks {
-			return first
-		}
+	var flags []string
+	if args[0] == "certs" || args[0] == "apply" && !slices.Contains(args, "--new-cluster") { // as in a pipeline
+		flags = confirmation(args)
 	}
-	r := e.run(e.killAfter, e.programs.muster, slices.Concat(args, flags)...)
-	// A restore on bare hosts refuses before it has compared anything, and says what is lost only with the flag.
-	if announced == nil && args[0] == "restore" && lossWarning.MatchString(r.text) && stopsMembers(r) {
-		announced = e.model.announcedIn(r.text, e.writesOn)
+	for attempt := 1; ; attempt++ {
+		backups := e.snapshotFiles()
+		r := e.run(e.killAfter, e.programs.muster, slices.Concat(args, flags)...)
+		e.checkKept(backups, args, flags)
+		named := namedFlags(r)
+		// A restore of the best source on the emptied hosts of the cluster only warns, and can fail after it has replaced the data.
+		if warning := lossWarning.FindString(r.text); warning != "" && (named != nil || flags == nil && stopsMembers(r)) {
+			e.note("  %s", warning)
+			announced = e.model.announcedIn(r.text, e.writesOn)
+		}
+		if named == nil || slices.Equal(named, flags) || attempt == 3 {
+			return r
+		}
+		flags = named
+		e.note("  the operator passes %s", strings.Join(flags, " "))
+	}
+}
+
+// acceptingHint ends the hint of a refusal that flags can overrule.
+var acceptingHint = regexp.MustCompile(`(?m)\bpass ((?:--yes-[a-z-]+ \S+ ?|--accept-risk \S+ ?|--yes\b)+)(?:$|;)`)
+
+// namedFlags returns the flags that a refusal names, or nil.
+func namedFlags(r result) []string {
+	if match := acceptingHint.FindStringSubmatch(hints(r.text)); match != nil && r.code > 0 {
+		return strings.Fields(match[1])
+	}
+	return nil
+}
+
+// confirmed runs a command with the answer to its question, and again with the flags that a refusal names.
+func (e *episode) confirmed(args ...string) result {
+	r := e.muster(slices.Concat(args, confirmation(args))...)
+	if named := namedFlags(r); named != nil {
+		return e.muster(slices.Concat(args, confirmation(args), named)...)
 	}
 	return r
+}
+
+// snapshotFiles returns the snapshots of the timers and of muster backup.
+func (e *episode) snapshotFiles() []string {
+	return slices.AppendSeq(e.workstation.snapshots(), maps.Values(e.scheduledSnapshots()))
+}
+
+// checkKept fails if a command has deleted a snapshot that no refusal has named.
+func (e *episode) checkKept(before, args, flags []string) {
+	if slices.Contains(args, "--data") || strings.Contains(strings.Join(flags, " "), "backups-deleted") {
+		return
+	}
+	for _, file := range before {
+		if _, err := os.Stat(file); err != nil {
+			e.fail(lastCopy, "the command has deleted the snapshot %s without saying so", file)
+		}
+	}
 }
 
 func stopsMembers(r result) bool {

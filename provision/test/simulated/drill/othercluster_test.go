@@ -78,7 +78,7 @@ func (e *episode) try(inventory string, args ...string) {
 // makeCopy runs a restore or a recovery beside the cluster of the episode.
 func (e *episode) makeCopy(inventory string, args ...string) {
 	e.note("muster %s -f %s", strings.Join(args, " "), inventory)
-	r := e.inJob(e.setupJob(), func() result { return e.muster(slices.Concat(args, confirmation(args), []string{"-f", inventory})...) })
+	r := e.inJob(e.setupJob(), func() result { return e.confirmed(slices.Concat(args, []string{"-f", inventory})...) })
 	if r.code != 0 || strings.Contains(r.text, "must stay off") {
 		e.fail(otherChanged, "the command fails, or says that the original must stay off: %s", r.problem())
 	}

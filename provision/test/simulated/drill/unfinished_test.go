@@ -157,7 +157,9 @@ func killPoints(changes []change) (points []change) {
 func (e *episode) runUpTo(last change, args []string) (changes []change) {
 	flags := confirmation(args)
 	if slices.Contains(flags, "--yes-lose-writes") {
-		e.model.announced = e.model.required().within(e.model.announcedIn(e.muster(args...).text, e.writesOn))
+		refused := e.muster(args...)
+		e.model.announced = e.model.required().within(e.model.announcedIn(refused.text, e.writesOn))
+		flags = append(flags, namedFlags(refused)...)
 	}
 	e.note("muster %s", strings.Join(args, " "))
 	if args[0] == "reset" || slices.Equal(args[:min(2, len(args))], []string{"apply", "--yes-outage"}) { // they promise to keep every write
@@ -326,7 +328,7 @@ func (e *episode) runNamed(command string) result {
 		args = append(args, "--yes")
 	}
 	e.note("%s", command)
-	r := e.muster(slices.Concat(args, confirmation(args))...)
+	r := e.confirmed(args...)
 	if warning := lossWarning.FindString(r.text); warning != "" {
 		e.fail(needlessLoss, "%s", warning)
 	}

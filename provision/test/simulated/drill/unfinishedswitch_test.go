@@ -4,7 +4,6 @@ package drill
 
 import (
 	"regexp"
-	"slices"
 	"strings"
 )
 
@@ -36,7 +35,7 @@ func (e *episode) repeat(args []string) {
 	stop := e.client.keepWriting()
 	defer stop()
 	e.note("the operator repeats the command")
-	r := e.muster(slices.Concat(args, confirmation(args))...)
+	r := e.confirmed(args...)
 	if r.code != 0 {
 		e.fail(adviceRefused, "%s", r.problem())
 	}

@@ -44,7 +44,10 @@ func (e *episode) checkWayBack() {
 		}
 		return
 	}
-	e.mustRun("restore", e.wayBack, "--yes-lose-writes", clusterName)
+	e.note("muster restore %s", e.wayBack)
+	if r := e.confirmed("restore", e.wayBack); r.code != 0 {
+		e.fail(brokenDrill, "%s", r.problem())
+	}
 	if lost := missing(); len(lost) > 0 {
 		e.fail(silentLoss, "the way back lacks the writes %v", lost)
 	}
