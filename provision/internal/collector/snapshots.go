@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/provision/hint"
 	"muster/provision/internal/catalog"
 	"muster/provision/internal/host/hostdata"
 	"muster/provision/inventory"
@@ -128,7 +129,8 @@ func listScript(cluster *inventory.Cluster, h *Host) string {
 // snapshotsIn returns the snapshots in the output of listScript, and the bytes of the scheduled ones.
 func snapshotsIn(output string, cluster *inventory.Cluster, h *Host) (_ Reading[[]catalog.Entry], bytes int64) {
 	if strings.Contains(output, unlisted) {
-		return readingOf[[]catalog.Entry](nil, errors.New("the snapshots cannot be listed")), 0
+		err := hint.Add(errors.New("a snapshot directory cannot be read"), "run muster backup list, which names the cause")
+		return readingOf[[]catalog.Entry](nil, err), 0
 	}
 	files := parseSnapshotFiles(output)
 	for _, f := range files {

@@ -9,7 +9,7 @@ list_snapshots() (
 			[ -e "$file" ] || continue
 			printf '\nmuster file %s\n' "$file"
 			case $file in
-			"$dir/$cluster"-*.json) cat -- "$file" ;;
+			"$dir/$cluster"-*.json) cat "$file" ;;
 			*) stat -c '%s %Y' -- "$file" ;;
 			esac || [ ! -e "$file" ] || exit
 		done
