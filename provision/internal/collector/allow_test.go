@@ -244,6 +244,8 @@ func harms() []decision {
 
 		{"saved data", onA(diagnosis.Erase), given(), ""},
 		{"data without a copy", unsaved, given(), diagnosis.OnlyCopy},
+		{"a risk of the plan", diagnosis.Operation{Action: diagnosis.TakeRisk, Risk: diagnosis.Risk{Reason: diagnosis.BackupsDeleted}}, given(),
+			diagnosis.BackupsDeleted},
 		{"another server, without the v2 API", onA(diagnosis.DropV2), given(), ""},
 		{"another server, with the v2 API", withV2, given(), diagnosis.DataInUse},
 	}

@@ -14,6 +14,7 @@ import (
 	"muster/provision/internal/step/preflight"
 	"muster/provision/internal/step/service"
 	"muster/provision/plan"
+	"muster/provision/remote"
 	"muster/templates/shellword"
 )
 
@@ -94,6 +95,11 @@ func (s roller) move(ctx context.Context, h *engine.Host) error {
 	}
 	if err := h.ChangeByScript(ctx, "copied the data to "+to, hostdata.CopyData(from.Path, to, id, h.Want.Account.User, h.Want.Account.Group)); err != nil {
 		return hint.Add(errors.Join(err, service.Start(ctx, h)), "the member keeps its data in "+from.Path+"; correct the cause and run muster apply again")
+	}
+	// No later run would look for that snapshot beside the former directory, whose data stays and has all that it has.
+	snapshot := remote.Command{Label: "delete the automatic snapshot", Script: `rm -rf -- "$1"`, Args: []string{from.Sibling(hostdata.SafetySuffix)}}
+	if _, err := h.Remote.Run(ctx, snapshot); err != nil {
+		return errors.Join(err, service.Start(ctx, h))
 	}
 	former := from.Sibling(hostdata.ReplacedMark + id + "-" + time.Now().UTC().Format(hostdata.TimeFormat))
 	left := []string{former}

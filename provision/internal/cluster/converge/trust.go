@@ -1,6 +1,7 @@
 package converge
 
 import (
+	"context"
 	"crypto/x509"
 	"path"
 	"slices"
@@ -42,9 +43,14 @@ func (s *State) WarnOfTrust(expected ...[]byte) {
 	}
 }
 
+// PermitTrust is for an operation on certificates, which shows no plan. It leaves the expected CAs out.
+func (s *State) PermitTrust(ctx context.Context, expected ...[]byte) error {
+	return s.Permit(ctx, s.judgeTrust(expected...)...)
+}
+
 // judgeTrust returns a risk for each CA that the members would stop trusting. It leaves out those that a rotation has dropped or
 // never used, and those that have expired.
-func (s *State) judgeTrust() (risks []error) {
+func (s *State) judgeTrust(expected ...[]byte) (risks []error) {
 	wanted := s.PKI.Trusted()
 	if wanted == nil {
 		return nil
@@ -57,7 +63,8 @@ func (s *State) judgeTrust() (risks []error) {
 			}
 		}
 	}
-	for _, ca := range pki.NameCAs(installed, wanted, pki.FormerCAs(s.Cluster.PKI.Dir), preflight.AbandonedCAs(s.Run, s.PKI)) {
+	expected = append(expected, wanted, pki.FormerCAs(s.Cluster.PKI.Dir), preflight.AbandonedCAs(s.Run, s.PKI))
+	for _, ca := range pki.NameCAs(installed, expected...) {
 		risks = append(risks, Risk(diagnosis.CARemoved, "ca.crt no longer has the CA "+ca+", whose certificates lose access"))
 	}
 	return risks

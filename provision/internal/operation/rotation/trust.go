@@ -34,7 +34,10 @@ func (r *Rotation) checkTrust(ctx context.Context) error {
 		return hint.Add(fmt.Errorf("%s/ca.crt has the CA %s, which no host trusts", r.Cluster.PKI.Dir, added[0]), fix)
 	}
 	r.WarnOfTrust(begun.NewCA, begun.OldCA)
-	return err
+	if err != nil {
+		return err
+	}
+	return r.PermitTrust(ctx, begun.NewCA, begun.OldCA)
 }
 
 // discardUnseenCA gives up a new CA that has reached no host. A run that was killed leaves one, but

@@ -111,8 +111,8 @@ func TestTraffic(t *testing.T) {
 	check("backup", 3, 5, 30, 100)
 	l.mustRestore(saved, agree)
 	check("restore", 120, 40, 335, 350)
-	if got := polls.bySFTP.Load(); got != 5 {
-		t.Errorf("SFTP has carried %d files, want two binaries twice and one snapshot", got)
+	if got := polls.bySFTP.Load(); got != 7 {
+		t.Errorf("SFTP has carried %d files, want two binaries twice, one snapshot, and the replaced state with its manifest", got)
 	}
 	l.mustBeTidy()
 }

@@ -90,7 +90,7 @@ func TestResetSavesASnapshot(t *testing.T) {
 	if err := errors.Join(os.MkdirAll(filepath.Dir(obstacle), 0o700), os.WriteFile(obstacle, nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	if changes, err := l.reset(erase); changes > 0 || !strings.Contains(hint.Of(err), "--yes-lose-writes test") {
+	if changes, err := l.reset(erase); changes > 0 || !strings.Contains(hint.Of(err), "--accept-risk only-copy") {
 		t.Fatalf("without a snapshot: %d changes, error %v", changes, err)
 	}
 	l.accepts(provision.LostWrites)

@@ -289,6 +289,7 @@ func TestRestoreAndRecoverWithExpiredCertificates(t *testing.T) {
 	l.mustRecover(provision.RecoverOptions{})
 	l.mustHaveKeys("k1")
 	l.expire(false)
+	l.accepts(provision.LostWrites) // recover would keep the newer data
 	report, _ := l.restoreByDefault(saved.Path)
 	l.mustHaveKeys()
 	if before, err := snapshot.Check(l.context(), report.Before); err != nil || before.Keys != 1 {
