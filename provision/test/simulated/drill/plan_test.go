@@ -114,6 +114,7 @@ func writtenPlans() map[uint64]plan {
 			members: 3, jobs: []job{{where: cancelledJob}, {where: outdatedClone}},
 			accidents: []accident{of("host destroyed", newAddress, 0), of("command killed", "apply")},
 		},
+		9934: {members: 1, jobs: []job{{where: freshClone}}, accidents: []accident{of("data set back", "only the data directory", 0)}},
 		9915: {members: 1, continuous: true, snapshot: true, accidents: []accident{unrepaired(of("data emptied", "", 0)), of("backup store hidden", noWork)}},
 	}
 }
