@@ -205,5 +205,6 @@ func Remove(ctx context.Context, cluster *inventory.Cluster, o Options, host str
 	s.NoteMembers(func(e *workstation.Ledger) {
 		e.SetMembers(slices.DeleteFunc(slices.Clone(e.Members), func(m workstation.Member) bool { return m.Name == host }))
 	})
+	s.RememberFormer(ctx)
 	return r.Changes(), stillWorks(ctx, s, kubernetes)
 }

@@ -68,7 +68,7 @@ func TestDecisionNamesEveryLoss(t *testing.T) {
 			o.Backup.Spans = append(o.Backup.Spans, spanOf(name, place(name)))
 		}
 		usable := maps.Clone(truth)
-		o.Workstation.Lineage = place("the ledger of this workstation")
+		o.Workstation.Lineage = place("the ledger")
 		o.Workstation.Revision = o.Workstation.Lineage.Tip().Revision
 
 		wanted := report.End("c1", place("")) // the source of a requested snapshot has no name

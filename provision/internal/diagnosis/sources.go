@@ -88,7 +88,7 @@ func (d *diagnosis) sources(from string) (all []Source) {
 		all = slices.DeleteFunc(all, func(s Source) bool { return d.replaced(s.Holds.Cluster) && !d.revived(s) && s.Name != from })
 	}
 	if seen, ok := d.remembered(all); ok {
-		all = append(all, newSource(Witness, "the ledger of this workstation", seen))
+		all = append(all, newSource(Witness, "the ledger", seen))
 	}
 	all = slices.Concat(all, d.backupsOf(all), d.remains(all))
 	if hasOthers := len(ofKind(all, Copy, Continuous, File)) > 0; hasOthers {

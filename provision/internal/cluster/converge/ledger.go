@@ -82,7 +82,7 @@ func (s *State) RememberRenewal(ctx context.Context) {
 // noteOnHosts writes the record of each host for which change returns true. One host is enough for the
 // next reader, so a failure is no error.
 func (s *State) noteOnHosts(ctx context.Context, change func(*engine.Host, *actual.LastSeen) bool) {
-	_ = s.On(s.Hosts, func(h *engine.Host) error {
+	_ = s.On(slices.Concat(s.Hosts, s.Absent), func(h *engine.Host) error { // remove goes on without the hosts that stay
 		seen := h.Facts.LastSeen
 		writable := h.Remote != nil && h.Remote.Privilege().Problem == "" && h.Facts.Record.ClusterID != "" && !seen.IsNewer()
 		if !writable || !change(h, &seen) {
@@ -104,6 +104,7 @@ func (s *State) RememberVerified(ctx context.Context) (doubtful bool) {
 	h := s.Hosts[0]
 	known, history := collector.ReadLedger(s.Cluster).Value, collector.ReadHistory(ctx, collector.TargetHost(h))
 	known.UseHosts(collector.TargetOf(s.Run).Records())
+	s.RememberFormer(ctx)
 	told := history.Value
 	clusterID := strconv.FormatUint(s.Roster.Views[h.Name].ClusterID, 16)
 	if history.State != collector.Present {

@@ -119,7 +119,7 @@ func (s surveyor) assignRoles() error {
 		}
 	}
 	s.predictBootstraps()
-	return nil
+	return s.checkFormer()
 }
 
 // hasBegun reports whether the host's member has data, or is about to create it.

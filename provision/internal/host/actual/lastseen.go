@@ -15,6 +15,8 @@ type LastSeen struct {
 	ClusterID  string     `json:"clusterID,omitempty"`
 	Progress   Progress   `json:"progress,omitzero"`
 	Kubernetes Kubernetes `json:"kubernetes,omitzero"`
+	// Former are the client URLs of the members that were removed from it on purpose.
+	Former []string `json:"former,omitempty"`
 	// RenewalRun is when the renewal cron job has last left no certificate due.
 	RenewalRun time.Time `json:"renewalRun,omitzero"`
 }

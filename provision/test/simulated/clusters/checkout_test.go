@@ -85,6 +85,25 @@ func TestOlderCommitRemovesNoMember(t *testing.T) {
 	l.mustFail("the inventory lacks the machine of the healthy member controller-1")
 }
 
+func TestOlderCommitAddsNoRemovedMember(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 2)
+	l.mustApply()
+	older := l.commit()
+	remove := func() {
+		_, err := provision.Remove(l.context(), l.cluster, l.opts, "controller-1", provision.ResetOptions{Data: true})
+		l.must(err)
+	}
+	remove()
+	older()
+	l.freshClone()
+	l.mustFail("controller-1 was removed from the cluster", "muster remove controller-1")
+	remove()
+	if members := l.mustApply().Status.Members; len(members) != 2 {
+		t.Errorf("with the current member list, the cluster gets %+v", members)
+	}
+}
+
 func TestFreshCloneNoticesThatKubernetesIsGone(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 1)

@@ -34,8 +34,8 @@ func TestBucketThatOnlyTheHostsReach(t *testing.T) {
 func TestCAThatLeavesIsARisk(t *testing.T) {
 	t.Parallel()
 	l, other := newLab(t, 1), newLab(t, 1)
+	other.mustApply() // a newer CA would make the directory outdated
 	l.mustApply()
-	other.mustApply()
 	file := filepath.Join(l.cluster.PKI.Dir, "ca.crt")
 	own, err := os.ReadFile(file)
 	l.must(err)

@@ -168,7 +168,6 @@ func (e *episode) useOldInventory(a accident) {
 		e.mustApply()
 	} else {
 		e.mustRun("remove", "controller-0", "--yes", "--data")
-		e.decommission(e.machines[0])
 		e.machines[0] = e.newMachine("controller-0", nil)
 		e.writeInventory()
 		e.mustApply()
@@ -181,18 +180,9 @@ func (e *episode) useOldInventory(a accident) {
 	}
 	e.mustNeedInventory(file)
 	if adds { // the same inventory, written on purpose
-		added := e.machines[len(before)]
 		e.machines = before
 		e.writeInventory()
 		e.mustApply()
-		e.decommission(added)
-	}
-}
-
-// decommission turns off a machine that has left. An earlier commit still lists it, and its apply would add it again.
-func (e *episode) decommission(m *machine) {
-	if e.jobs != nil {
-		m.stop()
 	}
 }
 
