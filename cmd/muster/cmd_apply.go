@@ -160,7 +160,7 @@ func (a *app) apply(ctx context.Context, flags operationFlags, cluster *inventor
 		return a.apply(ctx, flags, changed, replaced)
 	}
 	if errors.Is(err, provision.ErrNotNew) {
-		err = usage.Error(err, hint.Of(err))
+		err = usage.Error(fmt.Errorf("%w: cluster %s exists", provision.ErrNotNew, cluster.Name), hint.Of(err))
 	}
 	if err != nil && len(replaced) > 0 {
 		err = cmp.Or(a.notInstalled(ctx, cluster), err)

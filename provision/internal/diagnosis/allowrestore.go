@@ -31,7 +31,7 @@ func (d *diagnosis) mayTakeOver(snapshot Restored) error {
 
 func (d *diagnosis) signOfOriginal(snapshot Restored) string {
 	if d.Workstation.ClusterID != "" {
-		return "this workstation has seen it serve"
+		return "muster has seen it serve"
 	}
 	if unread := d.unreadLedger(); unread != "" {
 		return unread

@@ -207,6 +207,7 @@ func TestEmptiedEtcdDoesNotStart(t *testing.T) {
 	l.awaitRefusal(0, "musterd", unitRefusal, func() {
 		l.sh(0, "systemctl stop musterd && rm -rf /var/lib/muster/member/wal && systemctl start --no-block musterd")
 	})
+	l.accepts(provision.LostWrites) // that data cannot be saved
 	l.mustRestore(saved.Path, agree)
 	if got := l.keys(0); got["k1"] != "v" {
 		t.Errorf("the restored member has %v", got)

@@ -155,7 +155,10 @@ func TestTwoClustersStayTwo(t *testing.T) {
 	l.mustApply()
 	l.loadHosts("", l.hosts[0])
 	l.opts.NewCluster = true
+	l.mustFail("cluster test exists") // it runs on the other host
+	l.systemctl("stop", 1)
 	l.mustApply()
+	l.systemctl("start", 1)
 	l.opts.NewCluster = false
 	l.load("")
 	l.mustFail("controller-1: this host is in cluster ", "two clusters cannot be merged")

@@ -145,9 +145,9 @@ func TestResetOfACopy(t *testing.T) {
 		t.Errorf("the data that stays:\n%s", kept)
 	}
 
-	kept = ""
-	l.mustReset(provision.ResetOptions{Data: true, Kept: func(k provision.KeptData) { kept += k.Path + ": " + k.What + "\n" }})
-	if !strings.Contains(kept, location+": DO NOT DELETE") {
+	kept = "" // the copy has ended, and the location is still that of the original
+	l.mustReset(provision.ResetOptions{Data: true, Kept: func(k provision.KeptData) { kept += k.String() + "\n" }})
+	if !strings.Contains(kept, location+" (the continuous backup, which other members may need") || strings.Contains(kept, "to delete") {
 		t.Errorf("the data that stays after a second reset:\n%s", kept)
 	}
 }

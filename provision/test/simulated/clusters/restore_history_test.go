@@ -106,6 +106,7 @@ func TestRestoresNeverReuseRevisions(t *testing.T) {
 	seen := l.put(0, "k3", "v")
 	l.sh(0, "systemctl stop musterd")
 	l.forget()
+	l.accepts(provision.LostWrites) // recover would keep the newer data
 	report, asked = restoreAbove(seen)
 	if n := asked.Newer; n == nil || n.Host != "controller-0" || n.Revision != seen {
 		t.Errorf("the stopped member has revision %d: %+v", seen, n)
@@ -117,8 +118,9 @@ func TestRestoresNeverReuseRevisions(t *testing.T) {
 	seen = l.put(0, "k4", "v")
 	l.sh(0, "systemctl stop musterd; echo damaged >/var/lib/muster/member.json")
 	l.forget()
-	restoreAbove(seen)
-	l.mustHaveWarned("the present state cannot be saved")
+	if report, _ = restoreAbove(seen); report.Before != "" {
+		t.Errorf("the damaged data was saved as %s", report.Before)
+	}
 	if record, want := l.sh(0, "cat /etc/muster/cluster.json"), strings.Join(ids[:len(ids)-1], ","); !strings.Contains(record, `"replaces":"`+want+`"`) {
 		t.Errorf("the record %s does not have the clusters %s", record, want)
 	}
@@ -240,6 +242,7 @@ func TestEmptyClusterDoesNotHideTheBackup(t *testing.T) {
 	l.mustRefuseAnEmptyCluster("has a continuous backup")
 	l.opts.NewCluster = true
 	l.mustApply()
+	l.opts.NewCluster = false
 	spans := l.awaitArchived(1, 2)
 
 	var offered []provision.ArchivedState

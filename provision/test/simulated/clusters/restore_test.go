@@ -186,6 +186,9 @@ func TestRestoreOfADeadCluster(t *testing.T) {
 	l.sh(0, "systemctl stop musterd; rm -rf /var/lib/muster")
 	l.sh(1, "systemctl stop musterd; rm /var/lib/muster/member.json")
 	l.load("")
+	_, err := l.restore(saved.Path, agree)
+	l.mustSay(err, "no host has data that can be read", "--accept-risk only-copy")
+	l.accepts(provision.LostWrites)
 	var asked restore.Loss
 	report := l.mustRestore(saved.Path, func(loss restore.Loss) (bool, error) {
 		asked = loss
