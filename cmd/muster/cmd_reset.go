@@ -102,7 +102,8 @@ func (a *app) reset(ctx context.Context, flags operationFlags, data bool) error 
 		if len(stays.all) > 0 {
 			kept = "the data of its members is deleted, its certificates stay in %s"
 		}
-		fmt.Fprintf(w, "cluster %s is removed from %s; "+kept+"\n%s", cluster.Name, count(len(hosts), "host"), cluster.PKI.Dir, stays.text())
+		fmt.Fprintf(w, "%s is removed from %s; "+kept+"\n%s",
+			clusterOrCopy(cluster, isCopy), count(len(hosts), "host"), cluster.PKI.Dir, stays.text())
 		if saved != "" {
 			fmt.Fprintf(w, "to bring the cluster back, with all its writes:\n  muster %s\n", restoreCommand(saved, isCopy))
 		}

@@ -188,7 +188,7 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source backups.
 		return err
 	}
 	err = a.print.Line(newRestoreResult(report), func(w io.Writer) {
-		fmt.Fprintf(w, "cluster %s is restored to revision %d and verified: %s in %v\n", cluster.Name, report.Snapshot.Revision,
+		fmt.Fprintf(w, "%s is restored to revision %d and verified: %s in %v\n", clusterOrCopy(cluster, report.Copy), report.Snapshot.Revision,
 			count(report.Changes, "change"), a.worked(report.Elapsed))
 		if report.Revision != report.Snapshot.Revision {
 			fmt.Fprintf(w, "%s at revision %d\n", first, report.Revision)
@@ -231,6 +231,13 @@ func printAftermath(w io.Writer, cluster *inventory.Cluster, r *provision.Restor
 		text += fmt.Sprintf("to return to the state before:\n  %s %s %s\n", invocation("muster"), restoreCommand(r.Before, r.Copy), inventoryFlags(cluster, several))
 	}
 	fmt.Fprint(w, "\n"+text)
+}
+
+func clusterOrCopy(cluster *inventory.Cluster, isCopy bool) string {
+	if isCopy {
+		return "the copy of cluster " + cluster.Name
+	}
+	return "cluster " + cluster.Name
 }
 
 func restoreCommand(file string, isCopy bool) string {

@@ -37,7 +37,11 @@ func (r *risks) review(f operationFlags) func(provision.Harms) error {
 			r.found = append(r.found, h.Code)
 		}
 		if needless := r.needless(f, all.Possible); all.Complete && needless != "" {
-			return usage.Error(fmt.Errorf("--%s names %s, which this run does not have", riskFlag, needless), "omit it, so that it cannot accept a later risk unseen")
+			fix := "omit it, so that it cannot accept a later risk unseen"
+			if codes := codesOf(question.Risks(all.Known)); len(codes) > 0 {
+				fix += "; this run has " + strings.Join(codes, ", ")
+			}
+			return usage.Error(fmt.Errorf("--%s names %s, which this run does not have", riskFlag, needless), fix)
 		}
 		return nil
 	}
@@ -154,11 +158,16 @@ func (e *risksError) Error() string {
 	if len(e.risks) == 1 {
 		return e.risks[0].Cause
 	}
-	var codes []string
-	for _, r := range e.risks {
-		codes = append(codes, r.Code)
+	return "the command has these risks: " + strings.Join(codesOf(e.risks), ", ")
+}
+
+func codesOf(all []plan.Risk) (codes []string) {
+	for _, r := range all {
+		if !slices.Contains(codes, r.Code) {
+			codes = append(codes, r.Code)
+		}
 	}
-	return fmt.Sprintf("the command has %d risks: %s", len(codes), strings.Join(slices.Compact(codes), ", "))
+	return codes
 }
 
 // Hint has every flag that the command needs, also those that it had.

@@ -31,7 +31,7 @@ func (d *diagnosis) mayTakeOver(snapshot Restored) error {
 
 func (d *diagnosis) signOfOriginal(snapshot Restored) string {
 	if d.Workstation.ClusterID != "" {
-		return "muster has seen it serve"
+		return "it has served before"
 	}
 	if unread := d.unreadLedger(); unread != "" {
 		return unread

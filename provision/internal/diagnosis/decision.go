@@ -62,7 +62,9 @@ func Rebuild(o Observation, want Request) Decision {
 	used := *result.Source
 	for _, other := range all {
 		relation, _ := report.Compare(used.Holds, other.Holds)
+		isGivenUp := other.Kind == File && other.Holds.Cluster != used.Holds.Cluster && d.replaced(other.Holds.Cluster)
 		switch {
+		case want.Snapshot != nil && isGivenUp: // it is only the last resort, if the operator has no other snapshot
 		case lacks(used, other):
 			result.Losses = append(result.Losses, other)
 		case used.Kind == Copy && other.Kind == Copy || used.unread || other.Name == used.Name:

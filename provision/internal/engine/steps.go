@@ -79,7 +79,7 @@ var steps = map[string]declared{
 	"note":                    {"recording the move", "record the move", 0},
 	"note/abort":              {"giving up the restore", "record that the restore is given up", 0},
 	"old data":                {"marking the old data", "old data", 0},
-	"permit":                  {"looking for harm", "stopped before a harm", 0},
+	"permit":                  {"checking the risks", "stopped before a risk", 0},
 	"plan":                    {"creating the plan", "plan", 0},
 	"preflight":               {"checking the hosts", "preflight", 0},
 	"prepare":                 {"preparing the takeover", "prepare", 0},

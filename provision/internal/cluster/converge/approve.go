@@ -68,6 +68,9 @@ func (s *State) CheckApproved(fingerprint string) func(context.Context) error {
 			}
 		}
 		if now := s.Plan.Fingerprint(); fingerprint != "" && now != fingerprint {
+			if s.Plan.Empty() { // as when a job is repeated
+				now = "empty, so nothing is left to do"
+			}
 			return engine.Local(&ChangedError{fmt.Sprintf("the plan %s was approved, but the current plan is %s", fingerprint, now)})
 		}
 		return nil

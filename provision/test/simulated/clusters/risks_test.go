@@ -12,6 +12,7 @@ import (
 
 	"muster/provision"
 	"muster/provision/plan"
+	"muster/provision/snapshot"
 )
 
 // Only the hosts use backup.proxy, and nothing listens at the endpoint.
@@ -51,4 +52,21 @@ func TestCAThatLeavesIsARisk(t *testing.T) {
 	l.mustFail("--accept-risk ca-removed")
 	l.accepts(provision.Outage)
 	l.mustApply()
+}
+
+func TestRestoreRecommendsNoStateThatWasGivenUp(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 1)
+	l.mustApply()
+	first := l.mustBackup(snapshot.Place{Dir: l.dir, File: "first.db"})
+	l.put(0, "k1", "given up")
+	l.sh(0, "systemctl start musterd-backup.service")
+	l.mustRestore(first.Path, agree)
+	l.put(0, "k2", "v")
+	second := l.mustBackup(snapshot.Place{Dir: l.dir, File: "second.db"})
+	l.sh(0, "systemctl stop musterd; echo damaged >/var/lib/muster/member.json")
+	l.accepts(provision.LostWrites)
+	if _, asked := l.restoreByDefault(second.Path); asked.Instead != "" || len(asked.Further) > 0 {
+		t.Errorf("the question recommends %q, because of %q", asked.Instead, asked.Further)
+	}
 }
