@@ -98,6 +98,8 @@ func (a *app) accept(f operationFlags, ask asker) func(context.Context, provisio
 			return true, nil
 		case ask != nil && a.canPrompt():
 			return a.askAbout(ctx, ask, question.Harms(open), open)
+		case len(f.lose) > 0: // it has answered the question of a restore, before a later step has found this risk
+			return false, a.refuse(question.Harms(open), open, "--"+loseFlag+" "+h.Cluster)
 		case len(open) == 1:
 			return false, nil // the refusal of the operation says it all
 		}

@@ -211,7 +211,9 @@ func (s *Restore) judgeWayBack(ctx context.Context) (risk error, mayFail bool) {
 	if err := scratch.CheckSpace(s.Members.BackupDir(beforeDir), size); err != nil {
 		return converge.Risk(diagnosis.OnlyCopy, "the workstation has no room for a snapshot: "+err.Error()), true
 	}
-	if s.replaced.now == nil && len(diagnosis.Rebuild(s.evidence(ctx).Observation, diagnosis.Request{}).Copies) == 0 {
+	// Without a leader only the disks can be read, and a member whose files were deleted loses its data when it stops.
+	copies := diagnosis.Rebuild(s.evidence(ctx).Observation, diagnosis.Request{}).Copies
+	if !s.replaced.live && !slices.ContainsFunc(copies, func(c diagnosis.Source) bool { return !c.InMemory }) {
 		return converge.Risk(diagnosis.OnlyCopy, "no host has data that can be read"), true
 	}
 	return nil, s.presentHost(ctx) == "" || !s.replaced.live

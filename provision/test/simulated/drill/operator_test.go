@@ -369,6 +369,8 @@ func (e *episode) succeeded(args []string) {
 		for _, m := range e.machines {
 			m.damaged = false
 		}
+	} else if unknown := e.model.forgotten.without(e.model.remembered); len(unknown.within(e.model.announced)) > 0 {
+		e.model.unnoticed = true // a killed restore has announced that loss, but a rollback that nothing shows has caused it
 	}
 	if len(e.model.announced) == 0 {
 		e.model.avoidable, e.model.backups = set{}, nil

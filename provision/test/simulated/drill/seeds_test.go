@@ -18,7 +18,7 @@ import (
 func fixedSeeds() []uint64 {
 	return append(slices.Sorted(maps.Keys(writtenPlans())), // 9909 waits longest, so it must not start last
 		3100185, 6, 11, 45, 48, 74, 84, 93, 99, 159, 183, 265, 1340, 1748, 1769, 2142, 2175, 6912, 700103, 800090, 800188, 900232, 1400039,
-		2265525192)
+		2265525192, 5000061, 5000099)
 }
 
 func chosenSeeds(t *testing.T) (seeds []uint64) {
