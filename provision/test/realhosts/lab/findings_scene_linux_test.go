@@ -59,7 +59,12 @@ func confirmed(command string) string {
 func (s *scene) run(command string) string {
 	s.t.Helper()
 	began := time.Now()
-	out := s.sh("timeout 300 " + confirmed(command))
+	script := "timeout 300 " + confirmed(command)
+	if asksToLose.MatchString(command) { // the second attempt accepts the risks that the first one has named
+		again := "timeout 300 " + asksToLose.ReplaceAllString(confirmed(command), "$0 $$codes")
+		script += ` 2>refusal && cat refusal >&2 || { cat refusal >&2; codes=$(grep -o -m 1 -e '--accept-risk [a-z,-]*' refusal) && ` + again + "; }"
+	}
+	out := s.sh(script)
 	s.t.Logf("%s: %s", command, since(began))
 	return out
 }
