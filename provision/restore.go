@@ -127,7 +127,14 @@ func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *C
 		dropCachesStep(s, &kubernetes, restarts),
 		engine.Once("save/replaced", s.SaveReplaced),
 	)
-	return append(append(steps, backupSteps(s.State)...), engine.EachHost("tidy", s.Tidy))
+	// The upload can take long. Until tidy the records have the snapshot, so the run after an interruption still names it.
+	keep := engine.Once("save/copy", func(ctx context.Context) error {
+		if s.Before != "" {
+			s.Members.CopyToHost(ctx, s.Before)
+		}
+		return ctx.Err()
+	})
+	return append(append(steps, backupSteps(s.State)...), keep, engine.EachHost("tidy", s.Tidy))
 }
 
 // foreseeOtherServer keeps an old checkout from changing the server of hosts with data, in passing.
@@ -260,9 +267,6 @@ func runRestore(ctx context.Context, begun time.Time, o Options, how RestoreOpti
 		return nil, failure
 	}
 	s.RememberVerified(ctx)
-	if s.Before != "" {
-		s.Members.CopyToHost(ctx, s.Before)
-	}
 	encryptWorkingCopy(ctx, s.State, how.File)
 	report := &RestoreReport{
 		Snapshot: s.Saved, Revision: s.Contents.Revision, Changes: s.Changes(), Elapsed: time.Since(begun), Status: verified(ctx, s.State),

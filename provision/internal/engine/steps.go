@@ -99,6 +99,7 @@ var steps = map[string]declared{
 	"roll":                    {"restarting members one at a time", "restart members one at a time", 0},
 	"run":                     {"running on one host at a time", "run the command", waits},
 	"save":                    {"saving the present state", "save", 0},
+	"save/copy":               {"copying the replaced state to a host", "copy the replaced state", 0},
 	"save/replaced":           {"saving the replaced state", "save the replaced state", 0},
 	"seal":                    {"refusing writes", "block writes", 0},
 	"show":                    {"showing the plan", "show", 0},

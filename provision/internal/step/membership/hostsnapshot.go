@@ -54,7 +54,7 @@ func (c *Cluster) keepOnHost(ctx context.Context, leastBytes int64) (kept bool, 
 }
 
 // CopyToHost gives a host a snapshot that an operation has saved on the workstation, in the place of the one that keepOnHost
-// has left there. The operation has done its work, so a failure is only a warning.
+// has left there. The cluster serves by then, so a failure is only a warning.
 func (c *Cluster) CopyToHost(ctx context.Context, file string) {
 	saved, err := snapshot.ReadManifest(file)
 	if err == nil && saved == nil { // another run has saved it elsewhere, or it is the database of a stopped member
