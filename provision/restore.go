@@ -132,6 +132,7 @@ func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *C
 		if s.Before != "" {
 			s.Members.CopyToHost(ctx, s.Before)
 		}
+		s.LogWayBack()
 		return ctx.Err()
 	})
 	return append(append(steps, backupSteps(s.State)...), keep, engine.EachHost("tidy", s.Tidy))

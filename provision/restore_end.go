@@ -47,10 +47,13 @@ func endRestore(ctx context.Context, s *converge.State) error {
 		engine.Once("resume", r.Resume),
 		engine.Once("examine", r.FindPresent),
 		dropCachesStep(r, new(kube.Service), &restarts),
-		engine.Once("save/replaced", r.SaveReplaced),
+		engine.Once("save/replaced", func(ctx context.Context) error {
+			err := r.SaveReplaced(ctx)
+			r.NoteWayBack() // before the hosts forget the snapshot
+			return err
+		}),
 		engine.EachHost("tidy", r.Tidy),
 		engine.Once("final check", func(context.Context) error {
-			r.NoteWayBack()
 			for _, text := range restarts.Left {
 				s.Report(engine.Warning, kube.Step, "", text)
 			}

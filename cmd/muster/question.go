@@ -77,6 +77,7 @@ func (d *dialog) Report(e provision.Event) {
 	defer d.mu.Unlock()
 	key := [2]string{e.Host, e.Text}
 	switch {
+	case e.Detail && e.Host == "" && d.app.brief(d.app.err): // the result has it, too
 	case d.live != nil:
 		d.live.Report(e)
 	case !d.app.live(), e.Kind == provision.EventFailed:

@@ -86,6 +86,13 @@ func (r *Run) Report(kind Kind, step, host, text string) {
 	r.Reporter.Report(newEvent(kind, step, host, text))
 }
 
+// ReportDetail reports a note about the cluster with Event.Detail.
+func (r *Run) ReportDetail(step, text string) {
+	e := newEvent(Note, step, "", text)
+	e.Detail = true
+	r.Reporter.Report(e)
+}
+
 func newEvent(kind Kind, step, host, text string) Event {
 	e := Event{Time: time.Now(), Kind: kind, Step: nameOf(step), Host: host, Text: text}
 	if e.Step != step {

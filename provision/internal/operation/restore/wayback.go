@@ -161,12 +161,21 @@ func (s *Restore) NoteWayBack() {
 	}
 }
 
-func (s *Restore) noteWayBack(state string) {
+// LogWayBack is NoteWayBack before the hosts forget the snapshot. A job that is killed then has no report, but a log.
+func (s *Restore) LogWayBack() {
+	if s.Before != "" {
+		s.ReportDetail("save", s.wayBack("the replaced state"))
+	}
+}
+
+func (s *Restore) noteWayBack(state string) { s.Report(engine.Note, "save", "", s.wayBack(state)) }
+
+func (s *Restore) wayBack(state string) string {
 	command := snapshot.RestoreCommand(s.Before)
 	if s.Copy.Is {
 		command += " --copy"
 	}
-	s.Report(engine.Note, "save", "", "to return to "+state+": muster "+command)
+	return "to return to " + state + ": muster " + command
 }
 
 func (s *Restore) recordSaved(ctx context.Context, begun actual.Restoring) error {
