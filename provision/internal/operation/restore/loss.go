@@ -110,7 +110,7 @@ func (s *Restore) announce(ctx context.Context, replacesData bool) error {
 	if !replacesData {
 		return s.Announce()
 	}
-	unsaved, mayFail := s.judgeWayBack(ctx)
+	mayFail, unsaved := s.judgeWayBack(ctx)
 	if err := s.Foresee(unsaved); err != nil {
 		return err
 	}

@@ -206,9 +206,9 @@ func (s *Restore) warnUnsaved(ctx context.Context, cause error) error {
 }
 
 // judgeWayBack returns the risk if the present state cannot be saved. mayFail says that only the attempt can show that.
-func (s *Restore) judgeWayBack(ctx context.Context) (risk error, mayFail bool) { //nolint:staticcheck // the risk is a value
+func (s *Restore) judgeWayBack(ctx context.Context) (mayFail bool, risk error) {
 	if !slices.ContainsFunc(s.Hosts, s.hasHistory) {
-		return nil, false
+		return false, nil
 	}
 	var size int64
 	for _, h := range s.evidence(ctx).Evidence.Hosts {
@@ -218,14 +218,14 @@ func (s *Restore) judgeWayBack(ctx context.Context) (risk error, mayFail bool) {
 		size *= 2
 	}
 	if err := scratch.CheckSpace(s.Members.BackupDir(beforeDir), size); err != nil {
-		return converge.Risk(diagnosis.OnlyCopy, "the workstation has no room for a snapshot: "+err.Error()), true
+		return true, converge.Risk(diagnosis.OnlyCopy, "the workstation has no room for a snapshot: "+err.Error())
 	}
 	// Without a leader only the disks can be read, and a member whose files were deleted loses its data when it stops.
 	copies := diagnosis.Rebuild(s.evidence(ctx).Observation, diagnosis.Request{}).Copies
 	if !s.replaced.live && !slices.ContainsFunc(copies, func(c diagnosis.Source) bool { return !c.InMemory }) {
-		return converge.Risk(diagnosis.OnlyCopy, "no host has data that can be read"), true
+		return true, converge.Risk(diagnosis.OnlyCopy, "no host has data that can be read")
 	}
-	return nil, s.presentHost(ctx) == "" || !s.replaced.live
+	return s.presentHost(ctx) == "" || !s.replaced.live, nil
 }
 
 // SavePresent saves the state that the restore replaces before the switch, once, if SaveReplaced cannot. If no member
