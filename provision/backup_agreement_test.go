@@ -96,7 +96,8 @@ func (c *lostCluster) run() {
 	if c.Setup.BackupTo != "" {
 		c.revision++
 		id := c.record.ClusterID
-		c.Store.Value = append(c.Store.Value, archive.Span{Cluster: id, History: id + ".1", From: c.record.Joined, To: c.Now, Revision: c.revision})
+		c.Store.Value = append(c.Store.Value,
+			archive.Span{Cluster: id, History: id + ".1", From: c.record.Joined, To: c.Now, Revision: c.revision})
 	}
 }
 
@@ -163,7 +164,8 @@ func (c *lostCluster) checkSnapshots(seen *collector.Result, status *BackupStatu
 	for _, e := range c.own {
 		refusal := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.GoBack, Snapshot: diagnosis.Restored{At: e.Position}}, seen.Observation)
 		if strings.Contains(hint.Of(refusal), command) != (e.Revision < verified.Revision) {
-			faults = append(faults, fmt.Sprintf("verify takes %s, but the restore of %s says: %v (%s)", verified.Path, e.Name, refusal, hint.Of(refusal)))
+			faults = append(faults, fmt.Sprintf("verify takes %s, but the restore of %s says: %v (%s)", verified.Path, e.Name, refusal,
+				hint.Of(refusal)))
 		}
 	}
 	return faults

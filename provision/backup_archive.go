@@ -244,7 +244,9 @@ func (w ArchiveRequest) atObject(stored []archive.Stored) (ArchiveRequest, error
 }
 
 // resolve lists the snapshots, too, if the time is in the last seconds before a restore.
-func (w ArchiveRequest) resolve(ctx context.Context, cluster *inventory.Cluster, o Options, location catalog.Catalog) ([]catalog.Entry, error) {
+func (w ArchiveRequest) resolve(
+	ctx context.Context, cluster *inventory.Cluster, o Options, location catalog.Catalog,
+) ([]catalog.Entry, error) {
 	want := catalog.Request{At: w.At, Timeline: w.History, MayChoose: w.Choose != nil}
 	if cluster.Backup != nil {
 		want.Interval = cluster.Backup.Every.Duration()
@@ -262,7 +264,9 @@ func (w ArchiveRequest) resolve(ctx context.Context, cluster *inventory.Cluster,
 }
 
 // copySnapshot saves a snapshot of the catalog in a file, without encryption.
-func copySnapshot(ctx context.Context, cluster *inventory.Cluster, o Options, e catalog.Entry, identity, file string) (_ *archive.State, err error) {
+func copySnapshot(
+	ctx context.Context, cluster *inventory.Cluster, o Options, e catalog.Entry, identity, file string,
+) (_ *archive.State, err error) {
 	from := e.Name
 	if e.Place.Kind == catalog.Host {
 		if from, err = FetchSnapshot(ctx, cluster, o, e.Place.Name, strings.TrimPrefix(e.Name, e.Place.Name+":")); err != nil {

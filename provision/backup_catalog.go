@@ -58,7 +58,9 @@ func listHosts(ctx context.Context, cluster *inventory.Cluster, o Options, all c
 }
 
 // readLocation is listLocation for a place that has no reader yet. An empty one is no error.
-func readLocation(ctx context.Context, cluster *inventory.Cluster, o Options, place archive.Place) (all catalog.Catalog, stored []archive.Stored) {
+func readLocation(
+	ctx context.Context, cluster *inventory.Cluster, o Options, place archive.Place,
+) (all catalog.Catalog, stored []archive.Stored) {
 	err := withArchiveOf(ctx, cluster, o, place, func(r archive.Reader) (err error) {
 		all, stored, err = listLocation(ctx, cluster, r)
 		return err

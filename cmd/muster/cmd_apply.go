@@ -113,7 +113,8 @@ func (a *app) applyAll(ctx context.Context, flags operationFlags) error {
 	case err != nil:
 		return err
 	case len(clusters) > 1 && len(flags.risks) > 0:
-		return usage.Error(fmt.Errorf("--%s is for one cluster, but the inventory has %d", riskFlag, len(clusters)), "select that cluster with --cluster")
+		return usage.Error(fmt.Errorf("--%s is for one cluster, but the inventory has %d", riskFlag, len(clusters)),
+			"select that cluster with --cluster")
 	case len(clusters) > 1:
 		a.briefProgress = true
 		return a.applyFleet(ctx, flags, clusters)

@@ -135,11 +135,13 @@ func (a *app) backupOne(ctx context.Context, cluster *inventory.Cluster, args []
 		return a.explain(err)
 	}
 	return a.print.Line(backupResult{
-		Time: time.Now(), Kind: "result", Seconds: time.Since(begun).Seconds(), Path: saved.Path, Snapshot: saved.Manifest, Removed: saved.Removed,
+		Time: time.Now(), Kind: "result", Seconds: time.Since(begun).Seconds(),
+		Path: saved.Path, Snapshot: saved.Manifest, Removed: saved.Removed,
 	}, func(w io.Writer) {
 		fmt.Fprintf(w, "%s\n", saved.Path)
 		fmt.Fprintf(w, "  cluster %s (%s), from member %s\n", saved.Cluster, saved.ClusterID, saved.Member)
-		fmt.Fprintf(w, "  revision %d, %s, %s, hash %s\n", saved.Revision, count(saved.Keys, "key"), humanize.IBytes(uint64(saved.Size)), saved.Hash)
+		fmt.Fprintf(w, "  revision %d, %s, %s, hash %s\n", saved.Revision, count(saved.Keys, "key"), humanize.IBytes(uint64(saved.Size)),
+			saved.Hash)
 		fmt.Fprintf(w, "  sha256 %s, verified\n", saved.SHA256)
 		if saved.EncryptedSize == 0 && cluster.Backup.EncryptTo() != "" {
 			fmt.Fprintln(w, "  NOT ENCRYPTED")

@@ -54,7 +54,8 @@ func printLastWrite(w io.Writer, source backups.Source, state *provision.Archive
 // printLastSeconds names the way to the earlier state, because the snapshot may contain the mistake that the operator wants to undo.
 func printLastSeconds(w io.Writer, of string, state *provision.ArchivedState) {
 	end := slices.MaxFunc(state.Spans, func(a, b archive.Span) int { return a.To.Compare(b.To) }).To
-	fmt.Fprintf(w, "%s comes from %s (revision %d), because the backup location lacks the last writes before a restore\n", of, state.Snapshot, state.Revision)
+	fmt.Fprintf(w, "%s comes from %s (revision %d), because the backup location lacks the last writes before a restore\n", of,
+		state.Snapshot, state.Revision)
 	fmt.Fprintf(w, "warning: that snapshot contains all writes until %s; for the last state in the backup location, use the time %s\n",
 		zoned(state.Time), end.UTC().Format(time.RFC3339Nano))
 }

@@ -152,7 +152,10 @@ func remainingCommand(flags operationFlags, exec execFlags, hosts []string) stri
 	for _, flag := range []struct {
 		name string
 		set  bool
-	}{{"--as-login", exec.AsLogin}, {"--stdin", exec.stdin}, {"--yes", flags.yes || len(flags.outage) > 0}, {"--timeout=" + exec.returnTimeout.String(), exec.returnTimeout != provision.DefaultReturnTimeout}} {
+	}{
+		{"--as-login", exec.AsLogin}, {"--stdin", exec.stdin}, {"--yes", flags.yes || len(flags.outage) > 0},
+		{"--timeout=" + exec.returnTimeout.String(), exec.returnTimeout != provision.DefaultReturnTimeout},
+	} {
 		if flag.set {
 			words = append(words, flag.name)
 		}

@@ -176,7 +176,8 @@ func (a *app) restore(ctx context.Context, flags operationFlags, source backups.
 		if loss.Drill { // with the inventory of the original, the other flag would replace its data
 			answer = flags.consent()
 		}
-		return d.askWithRisks(ctx, flags, cluster.Name, question.Restore(cluster, loss, agoText(time.Since(loss.Source.Time)), defaultBump), answer)
+		form := question.Restore(cluster, loss, agoText(time.Since(loss.Source.Time)), defaultBump)
+		return d.askWithRisks(ctx, flags, cluster.Name, form, answer)
 	}
 	if a.canPrompt() && len(flags.lose) == 0 {
 		how.AskCopy = func(cause string) (bool, error) { return d.askCopy(ctx, cluster, cause) }
@@ -228,7 +229,8 @@ func printAftermath(w io.Writer, cluster *inventory.Cluster, r *provision.Restor
 		text += "the CA is new: every client needs new certificate files from " + provision.ClientFilesFrom(cluster) + "\n"
 	}
 	if r.Before != "" {
-		text += fmt.Sprintf("to return to the state before:\n  %s %s %s\n", invocation("muster"), restoreCommand(r.Before, r.Copy), inventoryFlags(cluster, several))
+		text += fmt.Sprintf("to return to the state before:\n  %s %s %s\n", invocation("muster"), restoreCommand(r.Before, r.Copy),
+			inventoryFlags(cluster, several))
 	}
 	fmt.Fprint(w, "\n"+text)
 }

@@ -60,7 +60,8 @@ func (p *partFlags) wanted(f *pflag.FlagSet) (bool, error) {
 		}
 		return false, nil
 	}
-	if flag := given(loseFlag, outageFlag, riskFlag, "copy", "bump-revision", "new-ca", "concurrency", "timeout", "allow-downgrade"); flag != "" {
+	ofWhole := []string{loseFlag, outageFlag, riskFlag, "copy", "bump-revision", "new-ca", "concurrency", "timeout", "allow-downgrade"}
+	if flag := given(ofWhole...); flag != "" {
 		return false, usage.Error(fmt.Errorf("%s is for a restore of the whole cluster, and %s for a partial one", flag, selects),
 			"omit "+flag+"; a partial restore is confirmed with --yes")
 	}

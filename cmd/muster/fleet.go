@@ -242,7 +242,8 @@ func (f *fleet) printPlans(plans []*plan.Plan, failed []error) error {
 			fmt.Fprintf(w, "cluster %s: %s\n", p.Cluster, p.Summary())
 			if !p.Empty() {
 				f.writePlan(w, f.out, c, p)
-				fmt.Fprintf(w, "to apply exactly this plan: muster apply %s --plan %s\n\n", inventoryFlags(c, true)+f.flags.planFlags(p), p.Fingerprint())
+				fmt.Fprintf(w, "to apply exactly this plan: muster apply %s --plan %s\n\n", inventoryFlags(c, true)+f.flags.planFlags(p),
+					p.Fingerprint())
 			}
 		}); err != nil {
 			return err

@@ -32,7 +32,8 @@ func (h *harmFlags) addLose(set *pflag.FlagSet, what string) {
 }
 
 func (h *harmFlags) addRisks(set *pflag.FlagSet) {
-	set.StringSliceVar(&h.risks, riskFlag, nil, "accept the risks with these `codes`, which the refusal names; a code that the run does not have is an error")
+	set.StringSliceVar(&h.risks, riskFlag, nil,
+		"accept the risks with these `codes`, which the refusal names; a code that the run does not have is an error")
 }
 
 // nothingMore is the usage of a flag for a harm that the command does not have.

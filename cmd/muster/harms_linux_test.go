@@ -176,8 +176,9 @@ func harms() map[string][]harm {
 				args: "--rolling controller-0 -- " + restart, flag: accept + "client-lock-out", safe: "give it a new one", done: hasFile(0, ran, true)},
 		},
 		"certs rotate-ca": {
-			{name: "an exported client", hosts: 1, flag: accept + "client-lock-out", safe: "muster certs export --client patroni", before: `ca\.crt|\bCA\b|next`,
-				cause: installed(func(s *scene) { s.mustRun("certs", "export", "--client", "patroni", "patroni") })},
+			{name: "an exported client", hosts: 1, flag: accept + "client-lock-out", safe: "muster certs export --client patroni",
+				before: `ca\.crt|\bCA\b|next`,
+				cause:  installed(func(s *scene) { s.mustRun("certs", "export", "--client", "patroni", "patroni") })},
 			{name: "Prometheus", hosts: 1, flag: accept + "client-lock-out", safe: "muster monitoring /", before: `ca\.crt|\bCA\b|next`,
 				cause: installed(func(s *scene) { s.mustRun("monitoring", "prometheus") })},
 			{name: "the restart of the only kube-apiserver", hosts: 3, cause: installed(oneAPIServer), args: "--until trust", flag: yesPause},

@@ -164,7 +164,8 @@ func TestTeamsPage(t *testing.T) {
 	page := manual.Read(t, "../../docs/security.md")
 	w := newTeam(t, page.File("yaml", ""))
 	// make test-manual moves the cluster, on real hosts.
-	sessions := slices.DeleteFunc(page.Blocks, func(b *manual.Block) bool { return b.Language != "console" || b.Heading == "Move to new machines" })
+	sessions := slices.DeleteFunc(page.Blocks,
+		func(b *manual.Block) bool { return b.Language != "console" || b.Heading == "Move to new machines" })
 	for i, session := range sessions {
 		if i == len(sessions)-1 {
 			w.checkMissingSecrets()

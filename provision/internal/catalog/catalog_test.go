@@ -23,14 +23,16 @@ func TestClusterOfTheRecords(t *testing.T) {
 		records Records
 		want    Cluster
 	}{
-		"nothing is known":             {},
-		"all hosts are lost":           {Records{Ledger: a}, Cluster{ID: "a", Since: a.Since}},
-		"a host has missed a restore":  {Records{Hosts: []Record{a, b}, Ledger: a}, Cluster{ID: "b", Since: b.Since}},
-		"the hosts were rolled back":   {Records{Serving: "a", Hosts: []Record{a}, Ledger: b}, Cluster{ID: "b", Since: b.Since}},
-		"a restore by hand":            {Records{Serving: "c", Hosts: []Record{a}, Ledger: a}, Cluster{ID: "c"}},
-		"all hosts have joined later":  {Records{Hosts: []Record{{ClusterID: "a", Since: second(50)}}, Ledger: a}, Cluster{ID: "a", Since: a.Since}},
+		"nothing is known":            {},
+		"all hosts are lost":          {Records{Ledger: a}, Cluster{ID: "a", Since: a.Since}},
+		"a host has missed a restore": {Records{Hosts: []Record{a, b}, Ledger: a}, Cluster{ID: "b", Since: b.Since}},
+		"the hosts were rolled back":  {Records{Serving: "a", Hosts: []Record{a}, Ledger: b}, Cluster{ID: "b", Since: b.Since}},
+		"a restore by hand":           {Records{Serving: "c", Hosts: []Record{a}, Ledger: a}, Cluster{ID: "c"}},
+		"all hosts have joined later": {Records{Hosts: []Record{{ClusterID: "a", Since: second(50)}}, Ledger: a},
+			Cluster{ID: "a", Since: a.Since}},
 		"a record of an early release": {Records{Hosts: []Record{{ClusterID: "a"}}, Ledger: a}, Cluster{ID: "a"}},
-		"a host of another cluster":    {Records{Hosts: []Record{a, {ClusterID: "c", Since: second(50), Foreign: true}}}, Cluster{ID: "a", Since: a.Since}},
+		"a host of another cluster": {Records{Hosts: []Record{a, {ClusterID: "c", Since: second(50), Foreign: true}}},
+			Cluster{ID: "a", Since: a.Since}},
 	} {
 		if got := c.records.Cluster(); got != c.want {
 			t.Errorf("%s: %+v, want %+v", name, got, c.want)

@@ -55,7 +55,8 @@ func (c Catalog) windowsAt(want Request) ([]Entry, error) {
 	for _, e := range found {
 		names = append(names, e.Timeline)
 	}
-	return nil, hint.Add(fmt.Errorf("several histories belong to %s", want.Timeline), "pass one of these to --history: "+strings.Join(names, ", "))
+	return nil, hint.Add(fmt.Errorf("several histories belong to %s", want.Timeline),
+		"pass one of these to --history: "+strings.Join(names, ", "))
 }
 
 // EndsBefore reports whether a restore has ended the timeline of a window, and its last upload is before a

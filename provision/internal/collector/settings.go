@@ -58,7 +58,8 @@ func readSettings(ctx context.Context, cluster *inventory.Cluster, h *Host, tria
 	}
 	out, err := h.run(ctx, remote.Command{
 		Label: "read the settings of the member", Functions: tryStartFunction + listFunction + diskroom.KubeletFunctions, Args: args,
-		Script: trialScript(h, next) + imageRulesScript(h) + diskroom.EvictionScript + listScript(cluster, h) + surroundingsScript + settingsScript,
+		Script: trialScript(h, next) + imageRulesScript(h) + diskroom.EvictionScript + listScript(cluster, h) + surroundingsScript +
+			settingsScript,
 	})
 	if err != nil {
 		return Settings{}, err

@@ -39,8 +39,8 @@ type SnapshotFile struct {
 
 // IsScheduled reports whether the file has the name of a scheduled snapshot of a cluster, or of its manifest.
 func (f SnapshotFile) IsScheduled(cluster string) bool {
-	matches, _ := path.Match(cluster+SnapshotNames, path.Base(f.Path)) // the pattern is valid
-	return matches
+	matches, err := path.Match(cluster+SnapshotNames, path.Base(f.Path))
+	return err == nil && matches
 }
 
 func (f SnapshotFile) isAutomatic() bool {
@@ -75,7 +75,9 @@ func parseSnapshotFiles(output string) (files []SnapshotFile) {
 			f.Written = time.Unix(seconds, 0)
 		} else if described, isManifest := strings.CutSuffix(f.Path, ".json"); isManifest {
 			manifests[described] = &snapshot.Manifest{}
-			_ = json.Unmarshal([]byte(text), manifests[described]) // as snapshot.List, the callers skip foreign files
+			if json.Unmarshal([]byte(text), manifests[described]) != nil { // as snapshot.List, the callers skip foreign files
+				manifests[described] = &snapshot.Manifest{}
+			}
 		}
 		files = append(files, f)
 	}

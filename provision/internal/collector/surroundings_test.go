@@ -35,7 +35,8 @@ func TestSurroundings(t *testing.T) {
 	h := &Host{
 		Want: desired.Host{Units: []desired.Unit{{Path: "ours"}}}, Facts: actual.Facts{Files: map[string]actual.FileFact{"ours": {Text: pod}}},
 	}
-	out, _, _ := strings.Cut(shell(t, surroundingsScript, "", "", "/no/musterd", filepath.Join(dir, "etcd.yaml"), dir, "/no/directory"), endOfSurroundings)
+	out, _, _ := strings.Cut(shell(t, surroundingsScript, "", "", "/no/musterd", filepath.Join(dir, "etcd.yaml"), dir, "/no/directory"),
+		endOfSurroundings)
 	got := parseSurroundings(out, nil, h, 0)
 	if want := []string{filepath.Join(dir, "etcd.yaml~"), filepath.Join(dir, "json")}; !slices.Equal(got.Manifests, want) || !got.OtherPod {
 		t.Errorf("manifests %q, want %q", got.Manifests, want)

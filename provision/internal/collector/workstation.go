@@ -92,7 +92,8 @@ func deliversTo(cluster *inventory.Cluster) (all []string) {
 // Records returns the hosts as the ledger takes them.
 func (s Target) Records() (hosts []workstation.Host) {
 	for _, h := range s.Hosts {
-		hosts = append(hosts, workstation.Host{Name: h.Name, ClientURL: h.Want.Member.ClientURL, Record: h.Facts.Record, LastSeen: h.Facts.LastSeen})
+		hosts = append(hosts, workstation.Host{Name: h.Name, ClientURL: h.Want.Member.ClientURL, Record: h.Facts.Record,
+			LastSeen: h.Facts.LastSeen})
 	}
 	return hosts
 }

@@ -192,7 +192,8 @@ func (d *diagnosis) mayDistrust(op Operation) error {
 	}
 	if len(users) > 0 {
 		next := Command{RotateCA, shellword.Join("--yes", "--prepared", strings.Join(slices.Concat(op.Vouched, names), ","))}
-		all = append(all, foresee(Outage, ClientLockOut, "the next phase would lock out "+strings.Join(users, ", ")+": the exported files are outdated",
+		all = append(all, foresee(Outage, ClientLockOut,
+			"the next phase would lock out "+strings.Join(users, ", ")+": the exported files are outdated",
 			fmt.Sprintf("run %s, give the files to each client, and run the same command again; if you have prepared them in another way, %s",
 				strings.Join(commands, " and "), next.run())))
 	}

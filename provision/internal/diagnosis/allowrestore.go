@@ -67,7 +67,8 @@ func (d *diagnosis) mayGoBack(snapshot Restored) error {
 	}
 	hasEveryWrite := snapshot.Decision != nil && decision.Complete
 	if unknown := d.unreadSources(); len(unknown) > 0 && !hasEveryWrite && len(d.serving()) == 0 && d.Workstation.Deleted.IsZero() {
-		cause := fmt.Sprintf("it is not known whether there are writes after revision %d: %s", snapshot.At.Revision, strings.Join(unknown, ", and "))
+		cause := fmt.Sprintf("it is not known whether there are writes after revision %d: %s", snapshot.At.Revision,
+			strings.Join(unknown, ", and "))
 		all = append(all, foresee(Loss, EvidenceMissing, cause, "make that readable, and "+status.run()+", which names the newest source"))
 	}
 	return joined(all)

@@ -25,7 +25,8 @@ func mayRisk(r Risk) error {
 	case BackupsDeleted:
 		return foresee(Loss, r.Reason, r.Cause, "to keep them, set the retention under backup in the inventory back")
 	case NameRemoved:
-		return foresee(Outage, r.Reason, r.Cause, "if a client uses such a name, give it the client URL of the member, or add the name to pki.extraSANs and have it signed")
+		return foresee(Outage, r.Reason, r.Cause,
+			"if a client uses such a name, give it the client URL of the member, or add the name to pki.extraSANs and have it signed")
 	case CARemoved:
 		return foresee(Outage, r.Reason, r.Cause, "if a client needs that CA, get the current certificate directory, or add the CA to its ca.crt")
 	}

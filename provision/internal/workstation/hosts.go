@@ -15,7 +15,8 @@ type Host struct {
 	LastSeen        actual.LastSeen
 }
 
-// UseHosts adds what other checkouts have left on the hosts. The entry only counts where it knows more, as after all hosts were rolled back.
+// UseHosts adds what other checkouts have left on the hosts.
+// The entry only counts where it knows more, as after all hosts were rolled back.
 func (e *Ledger) UseHosts(hosts []Host) {
 	e.FindNewCluster(hosts)
 	for _, h := range hosts {

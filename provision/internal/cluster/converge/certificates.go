@@ -74,7 +74,8 @@ func (s *State) CheckNames(ctx context.Context, bundle pki.Bundle) error {
 func (s *State) judgeNames(bundle pki.Bundle) (risks []error) {
 	for _, h := range s.Hosts {
 		if names, installed := kube.LostNames(h, bundle); installed && len(names) > 0 && !h.Role.New() {
-			cause := fmt.Sprintf("the new server certificate of %s lacks %s, so clients must use %s", h.Name, strings.Join(names, ", "), h.ClientURL())
+			cause := fmt.Sprintf("the new server certificate of %s lacks %s, so clients must use %s", h.Name, strings.Join(names, ", "),
+				h.ClientURL())
 			risks = append(risks, Risk(diagnosis.NameRemoved, cause))
 		}
 	}

@@ -97,7 +97,8 @@ func (s roller) move(ctx context.Context, h *engine.Host) error {
 		return hint.Add(errors.Join(err, service.Start(ctx, h)), "the member keeps its data in "+from.Path+"; correct the cause and run muster apply again")
 	}
 	// No later run would look for that snapshot beside the former directory, whose data stays and has all that it has.
-	snapshot := remote.Command{Label: "delete the automatic snapshot", Script: `rm -rf -- "$1"`, Args: []string{from.Sibling(hostdata.SafetySuffix)}}
+	snapshot := remote.Command{Label: "delete the automatic snapshot", Script: `rm -rf -- "$1"`,
+		Args: []string{from.Sibling(hostdata.SafetySuffix)}}
 	if _, err := h.Remote.Run(ctx, snapshot); err != nil {
 		return errors.Join(err, service.Start(ctx, h))
 	}

@@ -36,7 +36,8 @@ func (s *State) Foresee(judged ...error) error {
 
 // Risk returns what diagnosis.Allow says to a risk that the operation has found itself.
 func Risk(reason diagnosis.Reason, cause string) error {
-	return diagnosis.Allow(diagnosis.Operation{Action: diagnosis.TakeRisk, Risk: diagnosis.Risk{Reason: reason, Cause: cause}}, diagnosis.Observation{})
+	return diagnosis.Allow(diagnosis.Operation{Action: diagnosis.TakeRisk, Risk: diagnosis.Risk{Reason: reason, Cause: cause}},
+		diagnosis.Observation{})
 }
 
 // ForgetHarms is for an operation that takes another course.

@@ -27,7 +27,8 @@ func (d *doctor) scheduledSnapshots(ctx context.Context, h *engine.Host) {
 	b, unit := d.run.Cluster.Backup, h.Want.Paths.BackupService
 	gap := calendar.MaxGap(b.Schedule)
 	if gap == 0 {
-		d.warn(diagnosis.NotChecked, h.Name, fmt.Sprintf("cannot tell when a snapshot is overdue with the schedule %q", b.Schedule), "check the age of the files in "+b.Directory)
+		d.warn(diagnosis.NotChecked, h.Name, fmt.Sprintf("cannot tell when a snapshot is overdue with the schedule %q", b.Schedule),
+			"check the age of the files in "+b.Directory)
 		return
 	}
 	saved, unread := lastWritten(d.status.Catalog(), h.Name)

@@ -135,7 +135,8 @@ func (s *Restore) permitLoss(ctx context.Context) error {
 	if s.plan().LosesWrites && !s.Copy.Is {
 		seen := s.evidence(ctx)
 		if seen.Workstation.Deleted.IsZero() || seen.Ledger.Revision > s.Saved.Revision { // else it is the way back of a reset
-			s.Report(engine.Warning, "confirm", "", fmt.Sprintf("the snapshot ends at revision %d: ALL WRITES SINCE THEN ARE LOST", s.Saved.Revision))
+			s.Report(engine.Warning, "confirm", "",
+				fmt.Sprintf("the snapshot ends at revision %d: ALL WRITES SINCE THEN ARE LOST", s.Saved.Revision))
 		}
 	}
 	return s.Permit(ctx)

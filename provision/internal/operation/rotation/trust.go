@@ -78,7 +78,8 @@ func (r *Rotation) otherCAs() []string { return pki.NameCAs(r.PKI.Trusted(), r.C
 
 func (r *Rotation) warnOfOtherCAs() {
 	for _, ca := range r.otherCAs() {
-		r.Report(engine.Warning, "certificates", "", "the last phase also drops the CA "+ca+"; if clients need it, add it to ca.crt afterwards and run muster apply")
+		r.Report(engine.Warning, "certificates", "",
+			"the last phase also drops the CA "+ca+"; if clients need it, add it to ca.crt afterwards and run muster apply")
 	}
 }
 
@@ -90,6 +91,8 @@ func (r *Rotation) warnOfFormerRecipients() {
 		r.Report(engine.Warning, "certificates", "", f.What+"; "+f.Remedy)
 	}
 	if former := exposure.Former; len(former) > 0 {
-		r.Report(engine.Warning, "certificates", "", fmt.Sprintf("%s still has access: the new CA was created before that removal; replace the CA once more: muster certs rotate-ca", strings.Join(former, ", ")))
+		r.Report(engine.Warning, "certificates", "",
+			fmt.Sprintf("%s still has access: the new CA was created before that removal; replace the CA once more: muster certs rotate-ca",
+				strings.Join(former, ", ")))
 	}
 }

@@ -80,7 +80,8 @@ func (p Plane) PlanKeys(ctx context.Context) (changes []plan.Change) {
 	return changes
 }
 
-// ErrKeysLocked is wrapped by SaveKeys without the passphrase. That must not keep a cluster from being repaired, so a run fails only at its end.
+// ErrKeysLocked is wrapped by SaveKeys without the passphrase.
+// That must not keep a cluster from being repaired, so a run fails only at its end.
 var ErrKeysLocked = errors.New("the keys of Kubernetes were not saved, because they are encrypted like the CA key")
 
 // SaveKeys makes the changes of PlanKeys.

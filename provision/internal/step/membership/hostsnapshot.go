@@ -75,7 +75,8 @@ func (c *Cluster) CopyToHost(ctx context.Context, file string) {
 }
 
 func (c *Cluster) warnOfOnlyCopy(cause error) {
-	c.Report(engine.Warning, "save", "", fmt.Sprintf("no host keeps a copy of the snapshot (%v); a pipeline must save it as an artifact", cause))
+	c.Report(engine.Warning, "save", "",
+		fmt.Sprintf("no host keeps a copy of the snapshot (%v); a pipeline must save it as an artifact", cause))
 }
 
 func copyTo(ctx context.Context, h *engine.Host, dir, file string, size int64) error {
@@ -122,7 +123,8 @@ func checkRoom(ctx context.Context, h *engine.Host, size int64, encrypts bool) e
 		return engine.OnHost(h.Name, err)
 	}
 	disk, _ := diskroom.ParseDisk(result.Stdout) // an unknown one has no room
-	room := diskroom.Room{Free: disk.Free, Floor: disk.Floor(diskroom.EvictsBelow(result.Stdout, disk)), Reserve: disk.Reserve(), Encrypted: encrypts}
+	room := diskroom.Room{Free: disk.Free, Floor: disk.Floor(diskroom.EvictsBelow(result.Stdout, disk)), Reserve: disk.Reserve(),
+		Encrypted: encrypts}
 	if room.Fitting(size, 0) == 0 {
 		return fmt.Errorf("%s has only %s free", h.Name, humanize.IBytes(uint64(disk.Free)))
 	}
@@ -148,8 +150,10 @@ func (c *Cluster) saveOn(ctx context.Context, h *engine.Host, suffix string, fla
 	program := h.Want.Binaries[slices.IndexFunc(h.Want.Binaries, func(b desired.Binary) bool { return b.Program == "musterctl" })].Path
 	dir := h.DataDir().Sibling(suffix)
 	result, err := h.Remote.Run(ctx, remote.Command{
-		Label: "save a snapshot", Script: `umask 022; mkdir -p -m 0700 "$3" && exec "$@"`, Stdin: bytes.NewReader(access), Stderr: &meter.Log{Begin: h.Progress},
-		Args: append([]string{program, "backup", dir, "--for-muster", "--keep=1", "--cluster=" + c.Run.Cluster.Name, "--member=" + h.Name, "--endpoint=" + h.Serving.ClientURL}, flags...),
+		Label: "save a snapshot", Script: `umask 022; mkdir -p -m 0700 "$3" && exec "$@"`,
+		Stdin: bytes.NewReader(access), Stderr: &meter.Log{Begin: h.Progress},
+		Args: append([]string{program, "backup", dir, "--for-muster", "--keep=1", "--cluster=" + c.Run.Cluster.Name, "--member=" + h.Name,
+			"--endpoint=" + h.Serving.ClientURL}, flags...),
 	})
 	if err != nil {
 		return saved, engine.OnHost(h.Name, err)

@@ -62,7 +62,8 @@ func (s *scene) run(command string) string {
 	script := "timeout 300 " + confirmed(command)
 	if asksToLose.MatchString(command) { // the second attempt accepts the risks that the first one has named
 		again := "timeout 300 " + asksToLose.ReplaceAllString(confirmed(command), "$0 $$codes")
-		script += ` 2>refusal && cat refusal >&2 || { cat refusal >&2; codes=$(grep -o -m 1 -e '--accept-risk [a-z,-]*' refusal) && ` + again + "; }"
+		script += ` 2>refusal && cat refusal >&2 || { cat refusal >&2; codes=$(grep -o -m 1 -e '--accept-risk [a-z,-]*' refusal) && ` + again +
+			"; }"
 	}
 	out := s.sh(script)
 	s.t.Logf("%s: %s", command, since(began))

@@ -54,7 +54,8 @@ func TestMemberStartsWithoutTheSuffixOfItsToken(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 1)
 	id := l.mustApply().Status.ClusterID
-	l.console(l.hosts[0], `sed -i -E 's/\+[0-9a-f]{16}//' /etc/systemd/system/musterd.service; systemctl daemon-reload; systemctl restart musterd`)
+	l.console(l.hosts[0],
+		`sed -i -E 's/\+[0-9a-f]{16}//' /etc/systemd/system/musterd.service; systemctl daemon-reload; systemctl restart musterd`)
 	if report := l.mustApply(); report.Status.ClusterID != id {
 		t.Errorf("the cluster is %s, and was %s", report.Status.ClusterID, id)
 	}

@@ -35,7 +35,8 @@ func TestRestoreAtReachesTheLastSecondsBeforeARestore(t *testing.T) {
 
 	// A fresh clone has only what the hosts have.
 	l.must(os.RemoveAll(filepath.Dir(report.Before)))
-	if state, err = provision.SaveFromArchive(l.context(), l.cluster, l.opts, want); err != nil || !strings.HasPrefix(state.Snapshot, "controller-0:") {
+	if state, err = provision.SaveFromArchive(l.context(), l.cluster, l.opts, want); err != nil ||
+		!strings.HasPrefix(state.Snapshot, "controller-0:") {
 		t.Fatalf("%+v, %v", state, err)
 	}
 	l.restoreByDefault(state.File)
