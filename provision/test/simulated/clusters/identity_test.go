@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"muster/provision"
+	"muster/provision/simulated"
 	"muster/provision/snapshot"
 )
 
@@ -133,6 +134,23 @@ func TestAutomaticSnapshotsOutliveTheCheckout(t *testing.T) {
 	}
 	l.mustRestore(file, agree)
 	l.mustHaveKeys("k1", "k2")
+}
+
+// The free space is enough for the member, but less than the reserve that snapshots leave.
+func TestAutomaticSnapshotSparesAFullDisk(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 1)
+	l.mustApply()
+	saved := l.mustBackup(snapshot.Place{Dir: l.dir, File: "s.db"})
+	l.hosts[0].Inject(simulated.Faults{FreeSpace: 900 << 20})
+	l.load("server: {flags: {snapshot-count: 20000}}\n")
+	for _, operation := range []func(){func() { l.mustApply() }, func() { l.mustRestore(saved.Path, agree) }} {
+		operation()
+		l.mustHaveWarned("no host keeps a copy of the snapshot (controller-0 has only 900 MiB free)")
+		if files := l.glob(0, dataDir+".before-repair/*"); len(files) > 0 {
+			t.Errorf("the host has %q", files)
+		}
+	}
 }
 
 func TestCopyEndsWithItsData(t *testing.T) {
