@@ -30,6 +30,7 @@ func TestClusterStaysOutOfAnotherBackup(t *testing.T) {
 
 		load("")
 		l.mustApply()
+		l.opts.NewCluster = false
 		saved := l.mustBackup(snapshot.Place{Dir: l.dir})
 		load(backup)
 		_ = l.mustFail(refusal...)
