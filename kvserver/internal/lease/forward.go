@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"muster/kvserver/internal/lease/leasepb"
+	"muster/kvserver/internal/replica"
 	"muster/kvserver/internal/store/machine"
 )
 
@@ -32,12 +33,12 @@ func (k *Keeper) TimeToLive(ctx context.Context, id int64) (granted, left int64,
 
 // A question about a lease is answered by this member or by another one. It may be asked twice.
 type (
-	localQuestion  func(ctx context.Context, id int64) (lease machine.Lease, left time.Duration, err error)
+	localQuestion  func(ctx context.Context, id int64, quorum replica.Quorum) (lease machine.Lease, left time.Duration, err error)
 	remoteQuestion func(leasepb.LeasesClient, context.Context, *leasepb.LeaseRequest, ...grpc.CallOption) (*leasepb.LeaseResponse, error)
 )
 
-func (k *Keeper) renewal(ctx context.Context, id int64) (machine.Lease, time.Duration, error) {
-	lease, err := k.renewHere(ctx, id)
+func (k *Keeper) renewal(ctx context.Context, id int64, quorum replica.Quorum) (machine.Lease, time.Duration, error) {
+	lease, err := k.renewHere(ctx, id, quorum)
 	return lease, seconds(lease.TTL), err
 }
 
@@ -48,17 +49,19 @@ func responseOf(lease machine.Lease, left time.Duration) *leasepb.LeaseResponse 
 // askLeader tries until a leader answers or ctx ends. This member can become the leader meanwhile.
 func (k *Keeper) askLeader(ctx context.Context, id int64, here localQuestion, there remoteQuestion) (*leasepb.LeaseResponse, error) {
 	for {
-		if lease, left, err := here(ctx, id); !errors.Is(err, ErrNotLeader) {
+		if lease, left, err := here(ctx, id, replica.Quorum{}); !errors.Is(err, ErrNotLeader) {
 			return responseOf(lease, left), err
 		}
-		if conn, err := k.config.Replica.LeaderConn(ctx); err == nil {
-			response, err := there(leasepb.NewLeasesClient(conn), ctx, &leasepb.LeaseRequest{Id: id})
-			switch {
-			case err == nil && response.GetNotFound():
-				return nil, ErrNotFound
-			case err == nil && !response.GetNotLeader():
-				return response, nil
-			}
+		var response *leasepb.LeaseResponse
+		err := k.config.Replica.AskLeader(ctx, func(ctx context.Context, conn grpc.ClientConnInterface, quorum replica.Quorum) (err error) {
+			response, err = there(leasepb.NewLeasesClient(conn), ctx, &leasepb.LeaseRequest{Id: id, Term: quorum.Term, Voters: quorum.Voters})
+			return err
+		})
+		switch {
+		case err == nil && response.GetNotFound():
+			return nil, ErrNotFound
+		case err == nil && !response.GetNotLeader():
+			return response, nil
 		}
 		timer := time.NewTimer(retryInterval)
 		select {
@@ -90,15 +93,19 @@ func (s *Service) Answer(k *Keeper) { s.keeper.Store(k) }
 // Renew implements leasepb.LeasesServer.
 func (s *Service) Renew(ctx context.Context, request *leasepb.LeaseRequest) (*leasepb.LeaseResponse, error) {
 	return s.answer(func(k *Keeper) (machine.Lease, time.Duration, error) {
-		return k.renewal(ctx, request.GetId())
+		return k.renewal(ctx, request.GetId(), quorumOf(request))
 	})
 }
 
 // TimeToLive implements leasepb.LeasesServer.
 func (s *Service) TimeToLive(ctx context.Context, request *leasepb.LeaseRequest) (*leasepb.LeaseResponse, error) {
 	return s.answer(func(k *Keeper) (machine.Lease, time.Duration, error) {
-		return k.leftHere(ctx, request.GetId())
+		return k.leftHere(ctx, request.GetId(), quorumOf(request))
 	})
+}
+
+func quorumOf(request *leasepb.LeaseRequest) replica.Quorum {
+	return replica.Quorum{Term: request.GetTerm(), Voters: request.GetVoters()}
 }
 
 func (s *Service) answer(ask func(*Keeper) (machine.Lease, time.Duration, error)) (*leasepb.LeaseResponse, error) {

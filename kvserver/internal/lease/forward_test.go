@@ -7,8 +7,8 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc"
 
+	"muster/kvserver/internal/lease/leasepb"
 	"muster/kvserver/internal/replica"
 	"muster/kvserver/internal/store/machine"
 )
@@ -16,9 +16,9 @@ import (
 // elected wins the election while it looks for the leader.
 type elected struct{ *world }
 
-func (e elected) LeaderConn(ctx context.Context) (grpc.ClientConnInterface, error) {
+func (e elected) AskLeader(ctx context.Context, call replica.LeaderCall) error {
 	e.set(func() { e.term = 9 })
-	return e.world.LeaderConn(ctx)
+	return e.world.AskLeader(ctx, call)
 }
 
 func TestNewLeaderAnswersItsWaitingClients(t *testing.T) {
@@ -56,8 +56,38 @@ func TestRenewalThatKeepsTheCheckpointGoesToTheNextLeader(t *testing.T) {
 	w.store(machine.Lease{ID: 1, TTL: 1000, Remaining: 10})
 	for _, leader := range []deposed{{world: w, err: replica.ErrNotLeading}, {world: w, outcome: replica.Outcome{Err: replica.ErrLeaderLost}}} {
 		k.config.Replica = leader
-		if _, err := k.renewHere(t.Context(), 1); !errors.Is(err, ErrNotLeader) {
+		if _, err := k.renewHere(t.Context(), 1, replica.Quorum{}); !errors.Is(err, ErrNotLeader) {
 			t.Errorf("%v, want ErrNotLeader", err)
+		}
+	}
+}
+
+// This leader can reach nobody, so it answers only if it needs no round of its own.
+func TestFollowersQuorumReplacesTheLeadersRound(t *testing.T) {
+	const known, revoking, unknown, term = 1, 2, 3, 4
+	w := newWorld()
+	w.term, w.cut = term, true
+	k := w.keeper(t)
+	k.config.Revoking = func(id int64) bool { return id == revoking }
+	w.grant(known, 10)
+	w.grant(revoking, 10)
+	service := &Service{}
+	service.Answer(k)
+	voters := []uint64{1, 2, 3}
+	for name, test := range map[string]struct {
+		request *leasepb.LeaseRequest
+		renewed bool
+	}{
+		"a follower with a quorum":             {&leasepb.LeaseRequest{Id: known, Term: term, Voters: voters}, true},
+		"a follower without one":               {&leasepb.LeaseRequest{Id: known}, false},
+		"a quorum of other voters":             {&leasepb.LeaseRequest{Id: known, Term: term, Voters: voters[1:]}, false},
+		"a quorum in another term":             {&leasepb.LeaseRequest{Id: known, Term: term + 1, Voters: voters}, false},
+		"a follower may have revoked it":       {&leasepb.LeaseRequest{Id: revoking, Term: term, Voters: voters}, false},
+		"a follower may have granted it first": {&leasepb.LeaseRequest{Id: unknown, Term: term, Voters: voters}, false},
+	} {
+		response, err := service.Renew(t.Context(), test.request)
+		if err != nil || response.GetNotLeader() == test.renewed || response.GetNotFound() {
+			t.Errorf("%s: %v, %v", name, response, err)
 		}
 	}
 }

@@ -23,7 +23,6 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc"
 
 	"muster/kvserver/internal/base/periodic"
 	"muster/kvserver/internal/metrics"
@@ -68,9 +67,10 @@ type Replica interface {
 	// ProposeLeading puts a request into the log only while this member leads
 	// the term.
 	ProposeLeading(ctx context.Context, term uint64, request *pb.InternalRaftRequest) (replica.Outcome, error)
-	// LeaderConn is a connection to the leader's peer port. Its calls end when
-	// the leader changes.
-	LeaderConn(ctx context.Context) (grpc.ClientConnInterface, error)
+	// AskLeader sends a request to the leader's peer port, and confirms that leader meanwhile.
+	AskLeader(ctx context.Context, call replica.LeaderCall) error
+	// ConfirmedBy reports whether the sender of a request proves that this member leads.
+	ConfirmedBy(quorum replica.Quorum) bool
 }
 
 // Leases is the replicated state.
@@ -321,8 +321,8 @@ func (k *Keeper) due(written <-chan struct{}) (expired []int64, checkpoints []*p
 }
 
 // renewHere gives a lease its whole TTL again, on the leader.
-func (k *Keeper) renewHere(ctx context.Context, id int64) (machine.Lease, error) {
-	term, err := k.confirm(ctx, id)
+func (k *Keeper) renewHere(ctx context.Context, id int64, quorum replica.Quorum) (machine.Lease, error) {
+	term, err := k.confirm(ctx, id, quorum)
 	if err != nil {
 		return machine.Lease{}, err
 	}
@@ -370,8 +370,8 @@ func (k *Keeper) renewHere(ctx context.Context, id int64) (machine.Lease, error)
 }
 
 // leftHere returns a lease and its remaining TTL, on the leader.
-func (k *Keeper) leftHere(ctx context.Context, id int64) (machine.Lease, time.Duration, error) {
-	if _, err := k.confirm(ctx, id); err != nil {
+func (k *Keeper) leftHere(ctx context.Context, id int64, quorum replica.Quorum) (machine.Lease, time.Duration, error) {
+	if _, err := k.confirm(ctx, id, quorum); err != nil {
 		return machine.Lease{}, 0, err
 	}
 	k.mu.Lock()
@@ -406,19 +406,23 @@ func (k *Keeper) expiryLocked(id int64) time.Time {
 }
 
 // confirm checks that this member is the leader now, and that it has applied the grant
-// and the revocation of the lease, if they were acknowledged.
-func (k *Keeper) confirm(ctx context.Context, id int64) (uint64, error) {
+// and the revocation of the lease, if they were acknowledged. quorum is that of a follower that asks.
+func (k *Keeper) confirm(ctx context.Context, id int64, quorum replica.Quorum) (uint64, error) {
 	before, err := k.lead()
 	if err != nil {
 		return 0, err
 	}
-	confirm := k.config.Replica.Linearize
 	revoking := k.config.Revoking != nil && k.config.Revoking(id)
 	k.mu.Lock()
-	if k.leases[id] != nil && !revoking {
+	known := k.leases[id] != nil && !revoking
+	k.mu.Unlock()
+	if known && quorum.Term == before && k.config.Replica.ConfirmedBy(quorum) {
+		return before, nil
+	}
+	confirm := k.config.Replica.Linearize
+	if known {
 		confirm = k.config.Confirm
 	}
-	k.mu.Unlock()
 	leading, stop := k.whileLeading(ctx, before)
 	defer stop()
 	if err := confirm(leading); errors.Is(context.Cause(leading), ErrNotLeader) {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc"
 
 	"muster/kvserver/internal/replica"
 	"muster/kvserver/internal/store/machine"
@@ -118,9 +117,9 @@ func (w *world) ProposeLeading(_ context.Context, term uint64, request *pb.Inter
 	return replica.Outcome{}, nil
 }
 
-func (w *world) LeaderConn(context.Context) (grpc.ClientConnInterface, error) {
-	return nil, replica.ErrNoOtherLeader
-}
+func (w *world) AskLeader(context.Context, replica.LeaderCall) error { return replica.ErrNoOtherLeader }
+
+func (w *world) ConfirmedBy(quorum replica.Quorum) bool { return len(quorum.Voters) == 3 }
 
 // runOnce is one round of Run.
 func runOnce(t *testing.T, k *Keeper) {
@@ -167,7 +166,7 @@ func TestFollowerRevokesNothing(t *testing.T) {
 	w.pass(time.Hour)
 	runOnce(t, k)
 	w.wantRevoked(t)
-	if _, err := k.renewHere(t.Context(), 1); !errors.Is(err, ErrNotLeader) {
+	if _, err := k.renewHere(t.Context(), 1, replica.Quorum{}); !errors.Is(err, ErrNotLeader) {
 		t.Errorf("a follower renews: %v", err)
 	}
 }
@@ -209,24 +208,24 @@ func TestRenewGivesTheWholeTTL(t *testing.T) {
 	runOnce(t, k)
 	w.grant(1, 10)
 	w.pass(9 * time.Second)
-	if lease, err := k.renewHere(t.Context(), 1); err != nil || lease.TTL != 10 {
+	if lease, err := k.renewHere(t.Context(), 1, replica.Quorum{}); err != nil || lease.TTL != 10 {
 		t.Fatalf("renew: %+v, %v", lease, err)
 	}
 	w.pass(9 * time.Second)
 	runOnce(t, k)
 	w.wantRevoked(t)
-	if _, left, err := k.leftHere(t.Context(), 1); err != nil || left != time.Second {
+	if _, left, err := k.leftHere(t.Context(), 1, replica.Quorum{}); err != nil || left != time.Second {
 		t.Errorf("left %v, %v, want 1s", left, err)
 	}
 	w.pass(time.Second)
-	if _, err := k.renewHere(t.Context(), 1); !errors.Is(err, ErrNotLeader) {
+	if _, err := k.renewHere(t.Context(), 1, replica.Quorum{}); !errors.Is(err, ErrNotLeader) {
 		t.Errorf("the renewal of an expired lease that a new leader would keep ends with %v", err)
 	}
 	runOnce(t, k)
-	if _, err := k.renewHere(t.Context(), 1); !errors.Is(err, ErrNotFound) {
+	if _, err := k.renewHere(t.Context(), 1, replica.Quorum{}); !errors.Is(err, ErrNotFound) {
 		t.Errorf("the renewal of a revoked lease ends with %v", err)
 	}
-	if _, err := k.renewHere(t.Context(), 7); !errors.Is(err, ErrNotFound) {
+	if _, err := k.renewHere(t.Context(), 7, replica.Quorum{}); !errors.Is(err, ErrNotFound) {
 		t.Errorf("an unknown lease: %v", err)
 	}
 }
@@ -239,7 +238,7 @@ func TestRenewNeedsProofOfLeadership(t *testing.T) {
 	runOnce(t, k)
 	w.grant(1, 10)
 	w.set(func() { w.cut = true })
-	if _, err := k.renewHere(t.Context(), 1); !errors.Is(err, errCut) {
+	if _, err := k.renewHere(t.Context(), 1, replica.Quorum{}); !errors.Is(err, errCut) {
 		t.Errorf("renewed without a quorum: %v", err)
 	}
 }
@@ -258,10 +257,10 @@ func TestLongLeasesAreCheckpointed(t *testing.T) {
 	// The next leader goes on from there, and a renewal wipes it out.
 	w.set(func() { w.term = 2 })
 	runOnce(t, k)
-	if _, left, _ := k.leftHere(t.Context(), 1); left != 3301*time.Second {
+	if _, left, _ := k.leftHere(t.Context(), 1, replica.Quorum{}); left != 3301*time.Second {
 		t.Errorf("the next leader gives %v, want 3301s", left)
 	}
-	if _, err := k.renewHere(t.Context(), 1); err != nil {
+	if _, err := k.renewHere(t.Context(), 1, replica.Quorum{}); err != nil {
 		t.Fatal(err)
 	}
 	if w.leases[1].Remaining != 0 {
@@ -343,8 +342,11 @@ func TestRenewalDuringACheckpointClearsIt(t *testing.T) {
 	w.pass(checkpointInterval)
 	renewed := make(chan error, 1)
 	k.config.Replica = slowCheckpoints{w, func() {
-		go func() { _, err := k.renewHere(t.Context(), 1); renewed <- err }()
-		wait.Eventually(t, "the new expiry", func() bool { _, left, _ := k.leftHere(t.Context(), 1); return left == 310*time.Second })
+		go func() { _, err := k.renewHere(t.Context(), 1, replica.Quorum{}); renewed <- err }()
+		wait.Eventually(t, "the new expiry", func() bool {
+			_, left, _ := k.leftHere(t.Context(), 1, replica.Quorum{})
+			return left == 310*time.Second
+		})
 	}}
 	runOnce(t, k)
 	if err := <-renewed; err != nil || w.leases[1].Remaining != 0 {
@@ -364,7 +366,7 @@ func TestRenewalLeavesADeposedLeaderThatCannotCatchUp(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if _, err := k.renewHere(ctx, 1); !errors.Is(err, ErrNotLeader) {
+	if _, err := k.renewHere(ctx, 1, replica.Quorum{}); !errors.Is(err, ErrNotLeader) {
 		t.Errorf("got %v, want ErrNotLeader", err)
 	}
 }

@@ -353,6 +353,7 @@ type gate struct {
 	mu      sync.Mutex
 	blocked func(from uint64) bool
 	muted   func(from uint64) bool
+	delayed func(from uint64) time.Duration // nil for no delay
 	conns   map[net.Conn]uint64
 }
 
@@ -401,6 +402,13 @@ func (g *gate) mute(muted func(from uint64) bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.muted = muted
+}
+
+// delay holds back each answer of the member.
+func (g *gate) delay(delayed func(from uint64) time.Duration) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.delayed = delayed
 }
 
 // unmute ends the connections that lost something.
@@ -453,8 +461,11 @@ func (g *gate) forward(client net.Conn) {
 	go func() {
 		_, _ = io.Copy(writerFunc(func(p []byte) (int, error) {
 			g.mu.Lock()
-			mute := g.muted(from)
+			mute, delayed := g.muted(from), g.delayed
 			g.mu.Unlock()
+			if delayed != nil {
+				<-time.After(delayed(from))
+			}
 			if mute {
 				return len(p), nil
 			}

@@ -41,8 +41,8 @@ func commitOf(request *raft.AppendEntriesRequest) (commit, bool) {
 	return commit{leader: leader, term: request.Term, index: request.PrevLogEntry}, err == nil
 }
 
-// commitReceiver keeps the newest commit that this member has heard of, until its own raft can take it. That is
-// the commit in the answer to a forwarded batch, or in a message that came before its entry or during a long apply.
+// commitReceiver passes raft a commit that did not reach it in a message: one that arrived during a long apply, or in
+// the answer of a leader of 0.11.0 to a forwarded batch.
 type commitReceiver struct {
 	committed func() uint64 // the commit index that raft already knows
 	awaitRoom func(context.Context)
@@ -50,7 +50,6 @@ type commitReceiver struct {
 
 	mu     sync.Mutex
 	newest commit
-	open   bool // raft has not taken newest yet
 	wake   chan struct{}
 }
 
@@ -60,19 +59,9 @@ func newCommitReceiver(committed func() uint64, awaitRoom func(context.Context),
 
 func (r *commitReceiver) receive(c commit) {
 	r.mu.Lock()
-	if c.newerThan(r.newest) {
-		r.newest, r.open = c, true
-	}
-	r.mu.Unlock()
-	r.retry()
-}
-
-// retry is called after each write to the log, which may have brought the committed entry.
-func (r *commitReceiver) retry() {
-	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.open {
-		return
+	if c.newerThan(r.newest) {
+		r.newest = c
 	}
 	select {
 	case r.wake <- struct{}{}:
@@ -80,7 +69,7 @@ func (r *commitReceiver) retry() {
 	}
 }
 
-// run works until ctx ends.
+// run works until ctx ends. If raft refuses a commit, the leader repeats it.
 func (r *commitReceiver) run(ctx context.Context) {
 	for {
 		select {
@@ -90,32 +79,14 @@ func (r *commitReceiver) run(ctx context.Context) {
 		}
 		r.awaitRoom(ctx)
 		r.mu.Lock()
-		c, open := r.newest, r.open
+		c := r.newest
 		r.mu.Unlock()
-		if open && r.pass(ctx, c) {
-			r.mu.Lock()
-			r.open = r.newest != c
-			r.mu.Unlock()
+		if r.committed() >= c.index {
+			continue
 		}
-	}
-}
-
-// pass passes a commit to raft. It returns false if raft lacks the entry.
-func (r *commitReceiver) pass(ctx context.Context, c commit) bool {
-	if r.committed() >= c.index {
-		return true
-	}
-	answered := make(chan raft.RPCResponse, 1)
-	select {
-	case r.incoming <- raft.RPC{Command: commitMessage(c), RespChan: answered}:
-	case <-ctx.Done():
-		return true
-	}
-	select {
-	case answer := <-answered:
-		response, ok := answer.Response.(*raft.AppendEntriesResponse)
-		return answer.Error != nil || !ok || response.Success || response.Term > c.term
-	case <-ctx.Done():
-		return true
+		select {
+		case r.incoming <- raft.RPC{Command: commitMessage(c), RespChan: make(chan raft.RPCResponse, 1)}:
+		case <-ctx.Done():
+		}
 	}
 }

@@ -39,7 +39,9 @@ type engine struct {
 	knownVoters atomic.Pointer[knownVoters]
 	// membersChanged is called when the member list may have changed.
 	membersChanged func()
-	announcements  announcements
+	// onCommit is called when raft has committed an entry, before it is applied.
+	onCommit   func(index uint64)
+	roundTrips roundTrips
 }
 
 // shutDown stops raft. After a failed write raft may never return; then it is
@@ -92,7 +94,7 @@ func (e *engine) raftConfig() *raft.Config {
 	config.LeaderLeaseTimeout = e.config.ElectionTimeout
 	// How often an idle leader sends its commit index to each follower: raft's
 	// default of 50 ms at an election timeout of one second, and less often at
-	// longer ones. New commits do not wait for it; see commitNotifier.
+	// longer ones. New commits do not wait for it; see earlyCommits.
 	config.CommitTimeout = e.config.ElectionTimeout / 20
 	// The store is at least as durable as the snapshot record says, and it
 	// keeps its own applied index.
@@ -121,7 +123,7 @@ func (e *engine) startRaft() error {
 	machineAdapter := &fsm{
 		machine: e.machine, snapshots: e.snapshots, log: e.log,
 		progress: e.progress, waiters: e.waiters, led: e.leadership.applied, installed: e.installed,
-		committed: func(entries []*raft.Log) { e.announcements.committed(entries, e.leadership.led()) },
+		committed: e.onCommit,
 		replace:   e.askForReplacement, fail: e.fail, membersChanged: e.membersChanged, metrics: e.config.Metrics, slow: e.config.SlowApply, logger: e.logger,
 	}
 	log := raftlog.Checked{Log: e.log, OnDamage: e.onDamagedEntry}
@@ -254,8 +256,7 @@ func (e *engine) replaceRaft() {
 		return
 	}
 	e.waiters.skipped()
-	applied, _ := e.machine.Applied()
-	e.progress.advance(applied)
+	e.progress.advance(e.machine.Applied())
 	e.membersChanged()
 	e.transport.Reopen()
 	e.logger.Info("restarting raft: a received snapshot replaced a diverged raft log")

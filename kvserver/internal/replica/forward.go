@@ -23,7 +23,7 @@ type forwarder struct {
 	leadership *leadership
 	peers      *peers
 	locate     func(member uint64) (raftconfig.Address, error)
-	// onCommit is called with what the leader says it has committed.
+	// onCommit is called with the commit in the answer of a leader of 0.11.0, which sends this member no other message of it.
 	onCommit func(commit)
 
 	mu      sync.Mutex

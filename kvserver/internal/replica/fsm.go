@@ -25,7 +25,7 @@ type fsm struct {
 	progress  *progress
 	waiters   *waiters
 	led       func(proposer, index, term uint64)
-	committed func([]*raft.Log)
+	committed func(index uint64) // is called before the apply
 	installed chan<- struct{}
 	// replace asks for a new raft instance; see Replica.replaceRaft.
 	replace func()
@@ -48,7 +48,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	if f.failed {
 		return responses
 	}
-	f.committed(logs)
+	f.committed(logs[len(logs)-1].Index)
 	entries, reconfigured, err := machineEntries(logs)
 	if err != nil {
 		f.failed = true
@@ -79,7 +79,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 			f.led(proposer, entry.Index, entry.Term)
 		}
 	}
-	f.progress.advance(logs[len(logs)-1].Index)
+	f.progress.advance(logs[len(logs)-1].Index, logs[len(logs)-1].Term)
 	if reconfigured {
 		f.membersChanged()
 	}
@@ -138,8 +138,7 @@ func (f *fsm) Restore(source io.ReadCloser) error {
 		}
 		return err
 	}
-	applied, _ := f.machine.Applied()
-	f.progress.advance(applied)
+	f.progress.advance(f.machine.Applied())
 	f.membersChanged()
 	select {
 	case f.installed <- struct{}{}:

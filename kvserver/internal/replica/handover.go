@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -15,8 +16,14 @@ type handover struct {
 	*Replica
 	// The next transfer is at least pause after the last one. The pause grows, because the work of a
 	// leader can itself be what makes a member slow.
-	last  time.Time
 	pause time.Duration
+	// farSince is since when another voter has been nearer to a quorum; zero if none is.
+	farSince time.Time
+
+	mu   sync.Mutex
+	last time.Time
+	// nearest is where this member leads because its predecessor was far from a quorum.
+	nearest leadershipPeriod
 }
 
 const (
@@ -26,12 +33,16 @@ const (
 
 func (h *handover) run(ctx context.Context) {
 	for tick(ctx, h.untilNextCheck()) {
+		nearer := h.nearerVoter()
+		mayTransfer := h.config.HandOverWhenSlow && h.sinceLast() > h.pause
 		switch v := h.survey.verdict(); {
 		case h.leadership.current() != h.Member():
 		case h.waitsForDisk():
 			h.abdicate(ctx)
-		case h.config.HandOverWhenSlow && v.slow && v.faster.tells() && time.Since(h.last) > h.pause:
-			h.transfer(ctx, v)
+		case mayTransfer && v.slow && v.faster.tells():
+			h.transfer(ctx, v.faster, v.own)
+		case mayTransfer && nearer.tells():
+			h.transferToNearer(ctx, nearer)
 		}
 	}
 }
@@ -51,26 +62,35 @@ func (h *handover) untilNextCheck() time.Duration {
 	return usual
 }
 
-func (h *handover) transfer(ctx context.Context, v verdict) {
-	at, err := h.locate(v.faster.member)
+func (h *handover) sinceLast() time.Duration {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return time.Since(h.last)
+}
+
+func (h *handover) transfer(ctx context.Context, successor peerSpeed, own bottleneck) {
+	at, err := h.locate(successor.member)
 	if err != nil {
 		return
 	}
-	if time.Since(h.last) > 2*longestHandoverPause {
+	if h.sinceLast() > 2*longestHandoverPause {
 		h.pause = 0
 	}
-	h.last, h.pause = time.Now(), min(max(2*h.pause, firstHandoverPause*h.config.ElectionTimeout), longestHandoverPause)
+	h.mu.Lock()
+	h.last = time.Now()
+	h.mu.Unlock()
+	h.pause = min(max(2*h.pause, firstHandoverPause*h.config.ElectionTimeout), longestHandoverPause)
 	ctx, cancel := context.WithTimeout(ctx, 2*h.voteTimeout())
 	defer cancel()
-	err = h.members.transferTo(ctx, raft.Server{ID: raftconfig.ServerID(v.faster.member), Address: at.Encode()})
+	err = h.members.transferTo(ctx, raft.Server{ID: raftconfig.ServerID(successor.member), Address: at.Encode()})
 	// raft reports a timeout if this member needs longer than an election timeout to store the new term.
 	if err != nil && h.leadership.current() == 0 {
 		h.leadership.changeOr(ctx, h.config.ElectionTimeout)
 	}
-	if h.leadership.current() == v.faster.member {
+	if h.leadership.current() == successor.member {
 		err = nil
 	}
-	h.announce(v.faster, v.own, err)
+	h.announce(successor, own, err)
 }
 
 // abdicate tells a follower to start an election, if a quorum has faster disks. raft's own transfer
@@ -94,7 +114,11 @@ func (h *handover) abdicate(ctx context.Context) {
 
 // announce comes after the handover, because the log may be on the slow disk.
 func (h *handover) announce(successor peerSpeed, own bottleneck, err error) {
-	logger := h.logger.With("to", ID(successor.member), "reason", own.reason, "delay", own.delay, "delay-there", time.Duration(successor.GetDelay()))
+	there := time.Duration(successor.GetDelay())
+	if own.reason == slowDistance {
+		there = time.Duration(successor.GetToQuorum())
+	}
+	logger := h.logger.With("to", ID(successor.member), "reason", own.reason, "delay", own.delay, "delay-there", there)
 	if err != nil {
 		logger.Warn("cannot hand leadership to a faster member", "error", err)
 		return

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"google.golang.org/grpc"
 )
 
 // leadership holds the current leader, and the last term in which this member is
@@ -161,18 +159,4 @@ func (l *leadership) led() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.ledTerm
-}
-
-// leaderConn is a connection whose unary calls end when the other member no longer leads.
-type leaderConn struct {
-	grpc.ClientConnInterface
-	leadership *leadership
-	leader     uint64
-}
-
-// Invoke implements grpc.ClientConnInterface.
-func (c leaderConn) Invoke(ctx context.Context, method string, request, response any, options ...grpc.CallOption) error {
-	ctx, cancel := c.leadership.while(ctx, c.leader)
-	defer cancel()
-	return c.ClientConnInterface.Invoke(ctx, method, request, response, options...)
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"google.golang.org/grpc"
 
 	"muster/kvserver/internal/base/memberid"
 	"muster/kvserver/internal/replica/internal/raftconfig"
@@ -35,12 +36,16 @@ func TestCallsDoNotWaitForADeposedLeader(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, hasty)
 	leader, follower := c.members[c.leader()], c.members[c.follower()]
-	conn, err := follower.LeaderConn(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
 	leader.members.turn <- struct{}{} // the call gets no answer
-	called := wait.Background(func() { _, _ = peerpb.NewPeerClient(conn).Reconfigure(t.Context(), &peerpb.ReconfigureRequest{}) })
+	calling := make(chan struct{})
+	called := wait.Background(func() {
+		_ = follower.AskLeader(t.Context(), func(ctx context.Context, conn grpc.ClientConnInterface, _ Quorum) error {
+			close(calling)
+			_, err := peerpb.NewPeerClient(conn).Reconfigure(ctx, &peerpb.ReconfigureRequest{})
+			return err
+		})
+	})
+	wait.Closed(t, "the call", calling)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	if err := leader.MoveLeader(ctx, follower.Member()); err != nil {

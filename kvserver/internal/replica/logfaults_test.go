@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"testing"
 	"time"
 
@@ -65,7 +66,8 @@ func TestLeaderCountsItsOwnCopyWhenSynced(t *testing.T) {
 				return true
 			})
 		}
-		if wait.ClosesSoon(done) || leader.Status().Committed > before {
+		commits := func(m *testMember) bool { return m.Status().Committed > before }
+		if wait.ClosesSoon(done) || slices.ContainsFunc(c.members, commits) {
 			t.Errorf("%d member(s): an entry is committed that the leader does not have on its disk", members)
 		}
 		disk.Release(nil)

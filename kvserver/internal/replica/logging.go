@@ -16,7 +16,7 @@ func hashicorpLogger(name string, logger *slog.Logger) hclog.Logger {
 }
 
 // behindMessage is raft's warning when a follower hears of an entry before it
-// has it, which commitNotifier causes in ordinary operation.
+// has it, which is ordinary for a member that was down.
 const behindMessage = "failed to get previous log"
 
 type slogSink struct{ logger *slog.Logger }

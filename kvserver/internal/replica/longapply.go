@@ -23,10 +23,10 @@ func (p *progress) inLongApply() bool {
 // Confirm is Linearize, except that it does not wait for a long apply on a working disk. It always
 // proves that a quorum follows the leader, but the state machine may lack the newest writes.
 func (r *Replica) Confirm(ctx context.Context) error {
-	return r.whenReady(ctx, func(ctx context.Context, index uint64) error {
+	return r.whenReady(ctx, func(ctx context.Context, index readIndex) error {
 		for !r.progress.inLongApply() || r.stalled() {
 			attempt, cancel := context.WithTimeout(ctx, longApply/4)
-			err := r.progress.wait(attempt, index)
+			err := r.progress.cover(attempt, index)
 			cancel()
 			if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {
 				return err
@@ -47,11 +47,10 @@ func (e *engine) holdsCommits() bool {
 func (r *Replica) adapt(rpc raft.RPC, closed <-chan struct{}) raft.RPC {
 	switch request := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
-		held := r.holdsCommits()
-		if c, ok := commitOf(request); ok && (held || r.lacksEntry(c.index)) {
-			r.commitReceiver.receive(c)
-		}
-		if held {
+		if r.holdsCommits() {
+			if c, ok := commitOf(request); ok {
+				r.commitReceiver.receive(c)
+			}
 			request.LeaderCommitIndex = min(request.LeaderCommitIndex, r.committed())
 		}
 	case *raft.RequestPreVoteRequest:
@@ -60,11 +59,6 @@ func (r *Replica) adapt(rpc raft.RPC, closed <-chan struct{}) raft.RPC {
 		r.admitCandidate(&request.RPCHeader, request.LastLogTerm, request.LastLogIndex)
 	}
 	return redundant{r.log, r.snapshots}.adapt(rpc, closed)
-}
-
-func (e *engine) lacksEntry(index uint64) bool {
-	instance := e.currentRaft()
-	return instance != nil && instance.LastIndex() < index
 }
 
 // awaitRoom waits while holdsCommits.

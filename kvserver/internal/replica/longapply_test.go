@@ -41,7 +41,7 @@ func TestNoSnapshotAfterASkippedEntry(t *testing.T) {
 	member := startCluster(t, 1).members[0]
 	member.Machine().Interrupt()
 	adapter := &fsm{machine: member.Machine(), progress: &progress{}, waiters: newWaiters(), fail: func(error) {}}
-	adapter.committed = func([]*raft.Log) {}
+	adapter.committed = func(uint64) {}
 	adapter.Apply(&raft.Log{Index: 1000, Term: 9})
 	if _, err := adapter.Snapshot(); err == nil {
 		t.Error("raft may cut off an entry that was not applied")

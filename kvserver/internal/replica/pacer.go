@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
@@ -18,10 +17,8 @@ const (
 	slowCommit        = 100 * time.Millisecond
 	slowGatherShare   = 20
 	longestSlowGather = 50 * time.Millisecond
-	// The network, and not the disks, decides the time of a commit if a round trip takes at least
-	// distantRoundTrip, and the commit less than slowRoundTrips of them.
-	distantRoundTrip = 10 * time.Millisecond
-	slowRoundTrips   = 4
+	// From this round trip on, the members are at different sites, and bandwidth may be short.
+	remoteRoundTrip = 10 * time.Millisecond
 	// A commit earns one credit if its clients are back at once, or if busyRequests are open. Any other
 	// costs neededCredit, because independent clients look like returning ones up to half of the time.
 	neededCredit, mostCredit = 4, 12
@@ -37,10 +34,11 @@ const (
 // pacer decides when the leader appends the next batch. A batch costs every member a sync and
 // several messages, however many requests it has. The leader therefore appends one batch at a time.
 // It waits a moment for the clients of the last one, but only while those of recent batches have come back.
-// A single client never waits.
+// A single client never waits. If the network decides the time of a commit, a batch waits only for the leader's last sync.
+// One goroutine calls begin.
 type pacer struct {
-	roundTrip atomic.Int64  // the longest one to another member
-	turn      chan struct{} // holds one element while a sender waits in begin
+	roundTrip func() time.Duration // to a quorum
+	syncing   func() bool
 	changed   chan struct{}
 
 	mu              sync.Mutex
@@ -48,6 +46,9 @@ type pacer struct {
 	appended        int       // batches that are not committed yet
 	began           time.Time // when the last of them was taken
 	slow, distant   bool
+	spacing         spacing
+	// atCommit is how many requests were queued at the last commit. Later ones can be from its clients.
+	atCommit int
 	// The next batch waits until it has the expected number of requests, or until the time.
 	expected int
 	until    time.Time
@@ -58,7 +59,9 @@ type pacer struct {
 	rest   time.Duration // the mean before a batch
 }
 
-func newPacer() *pacer { return &pacer{turn: make(chan struct{}, 1), changed: make(chan struct{}, 1)} }
+func newPacer(roundTrip func() time.Duration, syncing func() bool) *pacer {
+	return &pacer{roundTrip: roundTrip, syncing: syncing, changed: make(chan struct{}, 1)}
+}
 
 // queued records the size of the queue.
 func (p *pacer) queued(requests, bytes int) {
@@ -67,7 +70,7 @@ func (p *pacer) queued(requests, bytes int) {
 	if p.away > 0 && requests > p.requests && !time.Now().After(p.backBy) {
 		p.away -= requests - p.requests
 	}
-	p.requests, p.bytes = requests, bytes
+	p.requests, p.bytes, p.atCommit = requests, bytes, min(p.atCommit, requests)
 	if p.completeLocked() {
 		p.signal()
 	}
@@ -82,27 +85,39 @@ func (p *pacer) signal() {
 
 // completeLocked reports whether the next batch need not wait for more requests.
 func (p *pacer) completeLocked() bool {
+	if p.distant { // raft would wait for the sync in its main loop, and take no commit meanwhile
+		return p.appended == 0 || p.appended < maxOpen && !p.syncing()
+	}
 	full := p.requests >= fullRequests || p.bytes >= fullBytes
 	// Requests in two alternating batches would wait for two slow syncs each.
-	if full && !p.slow && (p.appended == 0 || time.Since(p.began) < slowCommit) {
+	hasRoom := p.appended == 0 || p.appended < nearBatches && time.Since(p.began) < slowCommit
+	if full && !p.slow && hasRoom {
 		return true
 	}
-	return p.distant || p.appended == 0 && p.requests >= p.expected
+	return p.appended == 0 && p.requests >= p.expected
+}
+
+// untilDue returns how long the next batch must wait. It returns false if the batch waits for another one to end.
+func (p *pacer) untilDue() (time.Duration, bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch complete := p.completeLocked(); {
+	case complete && p.distant && p.appended > 0:
+		return p.spacing.wait(p.roundTrip()), true
+	case complete:
+		return 0, true
+	default:
+		return time.Until(p.until), p.appended == 0
+	}
 }
 
 // begin waits until the next batch is due, and returns what take returns then. Call end afterwards.
 func (p *pacer) begin(ctx context.Context, take func() []proposal) []proposal {
-	p.turn <- struct{}{} // its holder ends with ctx
-	defer func() { <-p.turn }()
 	for ctx.Err() == nil {
-		p.mu.Lock()
-		complete, idle, wait := p.completeLocked(), p.appended == 0, time.Until(p.until)
-		p.mu.Unlock()
-		if complete || idle && wait <= 0 {
-			break
-		}
 		var due <-chan time.Time
-		if idle {
+		if wait, known := p.untilDue(); known && wait <= 0 {
+			break
+		} else if known {
 			due = time.After(wait)
 		}
 		select {
@@ -118,22 +133,16 @@ func (p *pacer) begin(ctx context.Context, take func() []proposal) []proposal {
 	}
 	p.rest += (rest - p.rest) / restSamples
 	p.appended, p.began = p.appended+1, time.Now()
+	p.spacing.begin(p.roundTrip())
 	p.mu.Unlock()
 	return take()
-}
-
-// gathers reports whether batches wait for more requests at present.
-func (p *pacer) gathers() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.credit >= neededCredit
 }
 
 // worthCompressing is false if disks and network have time to spare, so that compression would only delay the batch.
 func (p *pacer) worthCompressing(bytes int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.rest < quietRest || bytes > plainBytes || p.distant
+	return p.rest < quietRest || bytes > plainBytes || p.roundTrip() >= remoteRoundTrip
 }
 
 // end is called when a batch is committed, or has failed.
@@ -144,18 +153,25 @@ func (p *pacer) end() {
 	p.signal()
 }
 
-// committed records the size of a batch, and how long its commit took. It reports whether another batch is about to follow.
-func (p *pacer) committed(requests int, took time.Duration) (more bool) {
+// committed is called before a batch is applied. The followers apply it at the same time, so its
+// clients can be back before the leader has finished.
+func (p *pacer) committed() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	roundTrip := time.Duration(p.roundTrip.Load())
-	p.distant = roundTrip >= distantRoundTrip && took < slowRoundTrips*roundTrip
+	p.atCommit = p.requests
+}
+
+// applied records the size of a batch, and how long it took.
+func (p *pacer) applied(requests int, took time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.distant = took < slowRoundTrips*p.roundTrip()
 	p.slow = took >= slowCommit && !p.distant
 	gather := min(gatherFactor*took, longestGather)
 	if p.slow {
 		gather = min(took/slowGatherShare, longestSlowGather)
 	}
-	now, open := time.Now(), requests+p.requests
+	now, open := time.Now(), requests+p.atCommit
 	switch rested := now.Sub(p.until) > 2*took+longestGather; {
 	case rested:
 		p.credit = 0
@@ -165,11 +181,10 @@ func (p *pacer) committed(requests int, took time.Duration) (more bool) {
 		p.credit = max(p.credit-neededCredit, 0)
 	}
 	// A client that takes longer than a commit would not have waited for the next batch anyway.
-	p.away, p.backBy = requests, now.Add(min(took, gather))
+	p.away, p.backBy = requests-(p.requests-p.atCommit), now.Add(min(took, gather))
 	if p.credit < neededCredit {
 		p.expected, p.until = 0, now
-		return p.requests > 0
+		return
 	}
 	p.expected, p.until = open, now.Add(gather)
-	return true
 }

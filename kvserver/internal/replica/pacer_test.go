@@ -8,6 +8,11 @@ import (
 	"time"
 )
 
+// pacerAt returns a pacer whose leader has nothing to sync.
+func pacerAt(roundTrip time.Duration) *pacer {
+	return newPacer(func() time.Duration { return roundTrip }, func() bool { return false })
+}
+
 func TestPacerKnowsSlowDisks(t *testing.T) {
 	for name, test := range map[string]struct {
 		commit, roundTrip time.Duration
@@ -18,9 +23,8 @@ func TestPacerKnowsSlowDisks(t *testing.T) {
 		"members far apart":       {commit: 310 * time.Millisecond, roundTrip: 300 * time.Millisecond},
 		"before the first probes": {commit: 700 * time.Millisecond, slow: true},
 	} {
-		p := newPacer()
-		p.roundTrip.Store(int64(test.roundTrip))
-		p.committed(1, test.commit)
+		p := pacerAt(test.roundTrip)
+		p.applied(1, test.commit)
 		if p.slow != test.slow {
 			t.Errorf("%s: slow is %v, want %v", name, p.slow, test.slow)
 		}
@@ -29,11 +33,11 @@ func TestPacerKnowsSlowDisks(t *testing.T) {
 
 // TestWhenABatchBegins runs on the clock of synctest.
 func TestWhenABatchBegins(t *testing.T) {
-	const ms, never = time.Millisecond, time.Hour
 	for name, test := range map[string]struct {
 		commit, roundTrip time.Duration // of the last batch
 		clients           int           // in the last batch
 		uncommitted       bool          // another batch is in the log
+		syncing           bool          // and the leader has not synced it
 		requests, bytes   int           // in the queue
 		want              time.Duration
 	}{
@@ -47,18 +51,19 @@ func TestWhenABatchBegins(t *testing.T) {
 		"large requests do not wait":     {commit: ms, clients: 5, uncommitted: true, requests: 1, bytes: fullBytes},
 		"slow disks get only one batch":  {commit: time.Second, clients: 1, uncommitted: true, requests: fullRequests, want: never},
 		"distant members get two":        {commit: 55 * ms, roundTrip: 50 * ms, clients: 5, uncommitted: true, requests: 1},
+		"but not during the sync":        {commit: 55 * ms, roundTrip: 50 * ms, uncommitted: true, syncing: true, requests: 1, want: never},
 		"distant members with slow disk": {commit: time.Second, roundTrip: 50 * ms, clients: 1, uncommitted: true, requests: 1, want: never},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), never)
 			defer cancel()
-			p, nothing := newPacer(), func() []proposal { return nil }
-			p.roundTrip.Store(int64(test.roundTrip))
+			p, nothing := pacerAt(test.roundTrip), func() []proposal { return nil }
+			p.syncing = func() bool { return test.syncing }
 			if test.uncommitted {
 				p.begin(ctx, nothing)
 			}
 			p.credit, p.until = mostCredit, time.Now()
-			p.committed(test.clients, test.commit)
+			p.applied(test.clients, test.commit)
 			p.queued(test.requests, test.bytes)
 			began := time.Now()
 			if p.begin(ctx, nothing); time.Since(began) != test.want {
@@ -70,7 +75,7 @@ func TestWhenABatchBegins(t *testing.T) {
 
 func TestWaitingBatchBeginsWhenTheLastOneEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, nothing := newPacer(), func() []proposal { return nil }
+		p, nothing := pacerAt(0), func() []proposal { return nil }
 		p.begin(t.Context(), nothing)
 		began := time.Now()
 		time.AfterFunc(time.Second, p.end)
@@ -81,7 +86,7 @@ func TestWaitingBatchBeginsWhenTheLastOneEnds(t *testing.T) {
 }
 
 func TestPacerWaitsOnlyForClientsThatReturn(t *testing.T) {
-	const ms, commit, batches = time.Millisecond, 5 * time.Millisecond, 1000
+	const commit, batches = 5 * ms, 1000
 	random := rand.New(rand.NewPCG(1, 2))
 	for name, test := range map[string]struct {
 		clients     int
@@ -94,7 +99,7 @@ func TestPacerWaitsOnlyForClientsThatReturn(t *testing.T) {
 		"500 writes a second":              {500, func() time.Duration { return time.Duration(random.ExpFloat64() * 1e9) }, 0, 100},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			p, waits := newProposer(&proposer{}), 0
+			p, waits := newProposer(&proposer{pacer: pacerAt(0)}), 0
 			write := func() { _ = p.add(proposal{}) }
 			for i := range test.clients {
 				time.AfterFunc(test.think()+time.Duration(i%2)*ms, write)
@@ -109,7 +114,8 @@ func TestPacerWaitsOnlyForClientsThatReturn(t *testing.T) {
 					waits++
 				}
 				<-time.After(commit)
-				p.pacer.committed(len(batch), commit)
+				p.pacer.committed()
+				p.pacer.applied(len(batch), commit)
 				p.pacer.end()
 				for range batch {
 					time.AfterFunc(test.think(), write)
@@ -122,9 +128,34 @@ func TestPacerWaitsOnlyForClientsThatReturn(t *testing.T) {
 	}
 }
 
+// A follower applies beside the leader, and its client can be back first.
+func TestLoneClientOfAFollowerNeverWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newProposer(&proposer{pacer: pacerAt(0)})
+		_ = p.add(proposal{})
+		for i := range 100 {
+			began := time.Now()
+			if p.pacer.begin(t.Context(), p.take); time.Since(began) > 0 {
+				t.Fatalf("batch %d waits for %v", i, time.Since(began))
+			}
+			<-time.After(ms)
+			p.pacer.committed()
+			backFirst := i%10 == 9
+			if backFirst {
+				_ = p.add(proposal{})
+			}
+			p.pacer.applied(1, ms)
+			p.pacer.end()
+			if !backFirst {
+				_ = p.add(proposal{})
+			}
+		}
+	})
+}
+
 func TestQuietLeaderCompressesOnlyLargeBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := newPacer()
+		p := pacerAt(0)
 		for _, c := range []struct {
 			batches int
 			rest    time.Duration
@@ -133,7 +164,7 @@ func TestQuietLeaderCompressesOnlyLargeBatches(t *testing.T) {
 			for range c.batches {
 				<-time.After(c.rest)
 				p.begin(t.Context(), func() []proposal { return nil })
-				p.committed(1, time.Millisecond)
+				p.applied(1, time.Millisecond)
 				p.end()
 			}
 			if got := p.worthCompressing(8000); got != c.want || !p.worthCompressing(1<<20) {

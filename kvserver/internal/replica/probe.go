@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"muster/kvserver/internal/base/periodic"
@@ -18,20 +17,20 @@ const probeInterval = 3 * time.Second
 // prober sends a request to every other member at regular intervals, so that the
 // metrics always have the round-trip times.
 type prober struct {
-	self     uint64
-	members  func() []machine.Member
-	removed  func() []uint64
-	peers    *peers
-	metrics  *metrics.Peers
-	longest  *atomic.Int64 // round trip of the last probes
-	interval time.Duration
+	self       uint64
+	members    func() []machine.Member
+	removed    func() []uint64
+	peers      *peers
+	metrics    *metrics.Peers
+	roundTrips *roundTrips
+	interval   time.Duration
 }
 
 // run probes until ctx ends.
 func (p *prober) run(ctx context.Context) {
 	answered := map[uint64]bool{}
 	for {
-		present, longest := map[uint64]bool{}, time.Duration(0)
+		present := map[uint64]bool{}
 		var mu sync.Mutex
 		var probes sync.WaitGroup
 		for _, member := range p.members() {
@@ -46,14 +45,13 @@ func (p *prober) run(ctx context.Context) {
 				p.metrics.Probed(p.self, member.ID, took, err, answered[member.ID])
 				mu.Lock()
 				present[member.ID] = err == nil
-				if err == nil {
-					longest = max(longest, took)
-				}
 				mu.Unlock()
+				if err == nil {
+					p.roundTrips.observe(member.ID, took)
+				}
 			})
 		}
 		probes.Wait()
-		p.longest.Store(int64(longest))
 		for _, member := range p.removed() { // each time, because a late message creates its series again
 			p.metrics.Forget(p.self, member)
 		}

@@ -16,16 +16,17 @@ type progress struct {
 
 	mu      sync.Mutex
 	applied uint64
+	term    uint64        // of that entry
 	changed chan struct{} // closed and replaced when applied grows; nil while nobody waits
 }
 
-func (p *progress) advance(index uint64) {
+func (p *progress) advance(index, term uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if index <= p.applied {
 		return
 	}
-	p.applied = index
+	p.applied, p.term = index, term
 	if p.changed != nil {
 		close(p.changed)
 		p.changed = nil
@@ -41,14 +42,21 @@ func (p *progress) reached(index uint64) bool {
 // wait returns once the state machine has applied index, or with ctx's error or
 // ErrStopped.
 func (p *progress) wait(ctx context.Context, index uint64) error {
-	return p.waitUnless(ctx, index, nil)
+	return p.waitUnless(ctx, readIndex{index: index}, nil)
+}
+
+// cover is wait for a read index.
+func (p *progress) cover(ctx context.Context, read readIndex) error {
+	return p.waitUnless(ctx, read, nil)
 }
 
 // waitUnless returns ErrTimeout instead of waiting once interrupt is closed.
-func (p *progress) waitUnless(ctx context.Context, index uint64, interrupt <-chan struct{}) error {
+func (p *progress) waitUnless(ctx context.Context, read readIndex, interrupt <-chan struct{}) error {
 	for {
 		p.mu.Lock()
-		if p.applied >= index {
+		// A new leader's log can end before the read index of its predecessor, and a quiet cluster would never reach that.
+		termEnded := read.term != 0 && p.term > read.term
+		if p.applied >= read.index || termEnded {
 			p.mu.Unlock()
 			return nil
 		}

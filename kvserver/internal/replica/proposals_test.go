@@ -165,7 +165,7 @@ func TestLeadershipTransferLeavesNobodyStuck(t *testing.T) {
 }
 
 func TestQueueIsBounded(t *testing.T) {
-	p := newProposer(&proposer{})
+	p := newProposer(&proposer{pacer: pacerAt(0)})
 	large := make([]byte, maxQueueBytes/8)
 	for range 8 {
 		if err := p.add(proposal{request: large}); err != nil {
@@ -185,7 +185,7 @@ func TestQueueIsBounded(t *testing.T) {
 
 // Requests that nobody waits for any more do not reach the log.
 func TestAbandonedRequestsAreDropped(t *testing.T) {
-	p := newProposer(&proposer{})
+	p := newProposer(&proposer{pacer: pacerAt(0)})
 	gone := make(chan struct{})
 	close(gone)
 	for i := range 4 {

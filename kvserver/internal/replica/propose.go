@@ -19,8 +19,8 @@ const (
 	// maxQueueBytes bounds what waits for the log; past it a request is
 	// refused at once, as etcd refuses when it falls behind.
 	maxQueueBytes = 256 << 20
-	// window is how many batches may be in progress at a time; see pacer.
-	window = 2
+	// nearBatches is how many batches near members have under way; see pacer and window.
+	nearBatches = 2
 	// idleRetry is how long a batch waits for a leader before it is tried again. A
 	// leadership change ends the wait earlier.
 	idleRetry = 50 * time.Millisecond
@@ -54,26 +54,25 @@ type proposal struct {
 	// request to be appended: it is neither forwarded nor kept for the next
 	// leader.
 	onlyTerm uint64
-	// settled reports the outcome: the commit index, errNotLeader if the request was
+	// settled reports the outcome: nil for a commit, errNotLeader if the request was
 	// certainly not appended, or an unknownOutcome. Requests of this member's own
 	// clients that were not appended are not reported but sent to the next leader,
 	// unless onlyTerm is set.
-	settled func(index uint64, err error)
+	settled func(err error)
 }
 
 // proposer collects requests into batches and sends them to the leader: to the local
 // raft if this member is the leader, otherwise over the peer port.
 type proposer struct {
-	self          uint64
-	raft          func() *raft.Raft
-	leadership    *leadership
-	forwarder     *forwarder
-	onCommit      func(index uint64, more bool) // called for each commit of this member as the leader
-	metrics       *metrics.Replica
-	pacer         *pacer
-	compress      bool
-	revocations   *revocations
-	announcements *announcements
+	self        uint64
+	raft        func() *raft.Raft
+	leadership  *leadership
+	forwarder   *forwarder
+	roundTrips  *roundTrips
+	metrics     *metrics.Replica
+	pacer       *pacer
+	compress    bool
+	revocations *revocations
 
 	mu    sync.Mutex
 	queue []proposal
@@ -82,7 +81,7 @@ type proposer struct {
 }
 
 func newProposer(p *proposer) *proposer {
-	p.wake, p.pacer = make(chan struct{}, 1), newPacer()
+	p.wake = make(chan struct{}, 1)
 	return p
 }
 
@@ -164,16 +163,10 @@ func (p *proposer) empty() bool {
 
 // run sends batches until ctx ends and those on their way have settled.
 func (p *proposer) run(ctx context.Context) {
+	defer p.forwarder.running.Wait()
 	var senders sync.WaitGroup
-	for range window {
-		senders.Go(func() { p.send(ctx) })
-	}
-	senders.Wait()
-	p.forwarder.running.Wait()
-}
-
-// send sends one batch after the other.
-func (p *proposer) send(ctx context.Context) {
+	defer senders.Wait()
+	forwards := newWindow(nearBatches)
 	for ctx.Err() == nil {
 		for p.empty() {
 			select {
@@ -188,22 +181,19 @@ func (p *proposer) send(ctx context.Context) {
 			p.leadership.changeOr(ctx, idleRetry)
 			continue
 		}
-		if leader != p.self {
-			p.forward(ctx, leader, p.next())
+		if leader == p.self {
+			batch := p.pacer.begin(ctx, p.take)
+			senders.Go(func() { p.append(ctx, batch); p.pacer.end() })
 			continue
 		}
-		p.append(ctx, p.pacer.begin(ctx, p.next))
-		p.pacer.end()
+		leave := forwards.enter(ctx, p.roundTrips.to(leader)+p.roundTrips.toQuorum())
+		if p.leadership.current() != leader { // the window has opened because the leader was lost
+			leave()
+			continue
+		}
+		batch := p.take()
+		senders.Go(func() { p.forward(ctx, leader, batch); leave() })
 	}
-}
-
-// next takes a batch and wakes the other sender if there are more requests.
-func (p *proposer) next() []proposal {
-	batch := p.take()
-	if !p.empty() {
-		p.wakeUp()
-	}
-	return batch
 }
 
 // rejectForwarded rejects forwarded requests while there is no leader.
@@ -240,16 +230,6 @@ func (p *proposer) append(ctx context.Context, batch []proposal) {
 		payload = compressed.Batch(payload)
 	}
 	began, revoking := time.Now(), p.revocations.begin(requests)
-	announce := func(index uint64, more bool) {
-		for _, item := range batch {
-			item.settle(index, nil)
-		}
-		p.onCommit(index, more)
-	}
-	early := !p.pacer.gathers() // it counts returning clients from the end of the apply
-	if early {
-		p.announcements.add(payload, func(index uint64) { announce(index, !p.empty()) })
-	}
 	future := p.raft().ApplyLog(entryFor(term, payload), 0)
 	err := p.awaitCommit(ctx, future)
 	var index uint64
@@ -257,12 +237,10 @@ func (p *proposer) append(ctx context.Context, batch []proposal) {
 		index = future.Index()
 	}
 	p.revocations.end(revoking, index)
-	announced := early && !p.announcements.withdraw(payload)
-	more := err == nil && p.pacer.committed(len(batch), time.Since(began))
 	switch {
-	case announced:
 	case err == nil:
-		announce(index, more)
+		p.pacer.applied(len(batch), time.Since(began))
+		settle(batch, nil)
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress), errors.Is(err, raft.ErrEnqueueTimeout), errors.Is(err, errOtherTerm):
 		p.notAppended(ctx, batch)
 	default:
@@ -303,16 +281,16 @@ func (p *proposer) notAppended(ctx context.Context, batch []proposal) {
 	p.requeue(own)
 }
 
-func (p proposal) settle(index uint64, err error) {
+func (p proposal) settle(err error) {
 	if p.settled != nil {
-		p.settled(index, err)
+		p.settled(err)
 	}
 }
 
-// settle reports that no request of the batch is known to be committed.
+// settle reports the same outcome for all requests of the batch.
 func settle(batch []proposal, err error) {
 	for _, item := range batch {
-		item.settle(0, err)
+		item.settle(err)
 	}
 }
 
@@ -323,7 +301,7 @@ func keepTerm(batch []proposal, term uint64) []proposal {
 		if item.onlyTerm == 0 || item.onlyTerm == term {
 			kept = append(kept, item)
 		} else {
-			item.settle(0, errNotLeader)
+			item.settle(errNotLeader)
 		}
 	}
 	return kept

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus/testutil"
+	"google.golang.org/grpc"
 
 	"muster/kvserver/internal/replica/internal/raftconfig"
 	"muster/kvserver/test/support/wait"
@@ -65,52 +67,65 @@ func TestDeposedLeaderAnswersNoRead(t *testing.T) {
 	}
 }
 
-// A follower's own term and the leader's are a quorum of three: the leader asks
-// nobody for such a read.
+// A follower finds the quorum itself, so the leader asks nobody for its reads. On a busy machine an answer can be late.
 func TestFollowersReadWithoutARound(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3)
-	leader := c.members[c.leader()]
-	for _, f := range c.followers(c.leader()) {
-		c.linearize(f)
-		before := testutil.ToFloat64(leader.Replica.config.Metrics.ReadRounds)
-		for range 10 {
-			c.linearize(f)
-		}
-		if rounds := testutil.ToFloat64(leader.Replica.config.Metrics.ReadRounds) - before; rounds > 0 {
-			t.Errorf("10 reads of m%d cost the leader %v rounds", f, rounds)
+	for _, voters := range []int{3, 5} {
+		c := startCluster(t, voters)
+		rounds := c.members[c.leader()].Replica.config.Metrics.ReadRounds
+		c.joined(c.add(c.leader(), true))
+		for _, f := range c.followers(c.leader()) {
+			wait.Eventually(t, fmt.Sprintf("reads of m%d of %d without a round", f, voters), func() bool {
+				before := testutil.ToFloat64(rounds)
+				for range 3 {
+					c.linearize(f)
+				}
+				return testutil.ToFloat64(rounds) == before
+			})
 		}
 	}
 }
 
-// What a member tells of its term counts only if it votes, in the leader's own
-// term, and if nobody else is needed.
-func TestWhoseTermIsEnough(t *testing.T) {
+// The last call decides, and it may leave the proof to the follower only if that has found its quorum.
+func TestFollowerWithoutAQuorumLeavesTheRoundToTheLeader(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 5)
+	leader, follower := c.leader(), c.follower()
+	for _, i := range c.followers(leader) {
+		c.members[i].gate.block(func(from uint64) bool { return from == c.members[follower].config.Self.ID })
+	}
+	var last Quorum
+	err := c.members[follower].AskLeader(t.Context(), func(_ context.Context, _ grpc.ClientConnInterface, quorum Quorum) error {
+		last = quorum
+		return nil
+	})
+	if err != nil || c.members[leader].ConfirmedBy(last) {
+		t.Errorf("a follower that reaches only the leader promises %+v (%v)", last, err)
+	}
+	c.linearize(follower)
+}
+
+// A follower's quorum counts only in the leader's own term, and among the leader's own voters.
+func TestWhoseQuorumIsEnough(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, func(config *Config) { config.ElectionTimeout = 3 * time.Second })
 	leader, follower := c.members[c.leader()], c.members[c.follower()]
-	term := leader.Status().Term
-	learner := c.add(c.leader(), true)
-	c.joined(learner)
-	larger := startCluster(t, 5)
-	largerLeader := larger.members[larger.leader()]
+	term, voters := leader.Status().Term, slices.Sorted(slices.Values(append(leader.others(), leader.Member())))
 	for _, test := range []struct {
 		name   string
 		asked  *testMember
-		origin uint64
-		told   uint64
+		quorum Quorum
 		want   bool
 	}{
-		{"a follower", leader, follower.Member(), term, true},
-		{"a follower that has voted for a newer leader", leader, follower.Member(), term + 1, false},
-		{"a follower that has not heard of the leader", leader, follower.Member(), term - 1, false},
-		{"a follower that does not tell", leader, follower.Member(), 0, false},
-		{"a learner", leader, c.members[learner].Member(), term, false},
-		{"a stranger", leader, 4711, term, false},
-		{"who asks a follower", follower, leader.Member(), term, false},
-		{"a follower among five", largerLeader, larger.members[larger.follower()].Member(), largerLeader.Status().Term, false},
+		{"a follower", leader, Quorum{term, voters}, true},
+		{"a follower that has voted for a newer leader", leader, Quorum{term + 1, voters}, false},
+		{"a follower that has not heard of the leader", leader, Quorum{term - 1, voters}, false},
+		{"a follower that has missed a new voter", leader, Quorum{term, voters[1:]}, false},
+		{"a follower that promises nothing", leader, Quorum{}, false},
+		{"a follower of 0.11.0", leader, Quorum{Term: term}, false},
+		{"who asks a follower", follower, Quorum{term, voters}, false},
 	} {
-		if _, ok := test.asked.reader.followerConfirmed(test.origin, test.told); ok != test.want {
+		if ok := test.asked.ConfirmedBy(test.quorum); ok != test.want {
 			t.Errorf("%s: %v, want %v", test.name, ok, test.want)
 		}
 	}
@@ -122,7 +137,7 @@ func TestWhoseTermIsEnough(t *testing.T) {
 	if err := follower.transport.AppendEntries(raftconfig.ServerID(leader.Member()), target, newer, &raft.AppendEntriesResponse{}); err != nil {
 		t.Fatal(err)
 	}
-	if _, ok := leader.reader.followerConfirmed(follower.Member(), term); ok {
+	if leader.ConfirmedBy(Quorum{term, voters}) {
 		t.Error("a leader that has heard of a newer one answers")
 	}
 }
@@ -203,7 +218,7 @@ func TestReadIndexWaitsForTheTermsFirstEntry(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	own := c.members[0].reader
-	reader := &reader{self: own.self, raft: own.raft, peers: own.peers, voters: own.voters, leadership: newLeadership(own.self)}
+	reader := &reader{self: own.self, raft: own.raft, peers: own.peers, voters: own.voters, commits: own.commits, leadership: newLeadership(own.self)}
 	if _, err := confirmedIndex(context.Background(), reader); !errors.Is(err, errNotLeader) {
 		t.Errorf("before the term's first entry: %v, want errNotLeader", err)
 	}

@@ -81,9 +81,10 @@ type reconfigurer struct {
 	leading    func() (term uint64, ok bool)
 	progress   *progress
 	peers      *peers
-	notifier   *commitNotifier
-	patience   time.Duration // for one answer of another member
-	logger     *slog.Logger
+	// onRemoved is called when this member, as the leader, has applied the removal of another one.
+	onRemoved func(member uint64, at raftconfig.Address, index uint64)
+	patience  time.Duration // for one answer of another member
+	logger    *slog.Logger
 
 	turn chan struct{} // holds one while a change is under way here
 }
@@ -207,7 +208,7 @@ func (c *reconfigurer) lead(ctx context.Context, change Change) (Changed, error)
 		}
 		c.logger.Info("membership changed", "change", change.Action.String(), "member", ID(change.Member), "index", index)
 		if at, err := raftconfig.ParseAddress(server.Address); err == nil && change.Action == RemoveMember && change.Member != c.self {
-			c.notifier.notifyRemoved(change.Member, at, index)
+			c.onRemoved(change.Member, at, index)
 		}
 		return Changed{Member: change.Member, Members: c.machine.Members(), index: index}, nil
 	}

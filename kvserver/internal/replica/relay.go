@@ -42,7 +42,7 @@ func (r *Replica) RelayListener() net.Listener { return r.port.Listener(peerport
 // LinearizeUnless is Linearize, but returns ErrTimeout instead of waiting for the own store once
 // interrupt is closed.
 func (r *Replica) LinearizeUnless(ctx context.Context, interrupt <-chan struct{}) error {
-	return r.whenReady(ctx, func(ctx context.Context, index uint64) error { return r.progress.waitUnless(ctx, index, interrupt) })
+	return r.whenReady(ctx, func(ctx context.Context, index readIndex) error { return r.progress.waitUnless(ctx, index, interrupt) })
 }
 
 // Ask fills in the response from the receipt of another member; see machine.Machine.Receipt. It returns false without one.

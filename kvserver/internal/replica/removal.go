@@ -216,3 +216,25 @@ func (g *guard) owners(certificate *x509.Certificate) (owners []peerport.Owner) 
 	}
 	return owners
 }
+
+// A removed member may be a little behind.
+const (
+	removalTries    = 50
+	removalInterval = 20 * time.Millisecond
+)
+
+// notifyRemoved tells a member that its removal is committed at index. raft sends
+// it that entry and then nothing more, so it would not learn of the commit.
+func (e *engine) notifyRemoved(member uint64, at raftconfig.Address, index uint64) {
+	removal := commit{leader: e.Member(), term: e.leadership.led(), index: index}
+	go func() { // it ends when the transport closes
+		for range removalTries {
+			var response raft.AppendEntriesResponse
+			err := e.transport.AppendOnce(raftconfig.ServerID(member), at.Encode(), commitMessage(removal), &response)
+			lacksEntry := err == nil && !response.Success && response.Term <= removal.term
+			if !lacksEntry || !tick(e.ctx, removalInterval) {
+				return
+			}
+		}
+	}()
+}

@@ -160,12 +160,13 @@ type Replica struct {
 	check           *dataLossCheck
 	history         *historyCheck
 	reader          *reader
-	commitNotifier  *commitNotifier
+	commits         *earlyCommits
 	commitReceiver  *commitReceiver
 	members         *reconfigurer
 	elector         *elector
 	space           *space
 	survey          *survey
+	handover        *handover
 
 	closing sync.Once
 	closed  error
@@ -212,23 +213,6 @@ func (r *Replica) Leading() (term uint64, ok bool) {
 	return term, r.leadership.current() == r.Member() && r.currentRaft().CurrentTerm() == term
 }
 
-// LeaderConn returns a connection to the leader's peer port, for the services
-// of Config.PeerServices. The wait for it, and its unary calls, fail when the leader
-// changes. The error can be ErrNoOtherLeader.
-func (r *Replica) LeaderConn(ctx context.Context) (grpc.ClientConnInterface, error) {
-	leader := r.leadership.current()
-	if leader == 0 || leader == r.Member() {
-		return nil, ErrNoOtherLeader
-	}
-	ctx, cancel := r.leadership.while(ctx, leader)
-	defer cancel()
-	conn, err := r.MemberConn(ctx, leader)
-	if err != nil {
-		return nil, err
-	}
-	return leaderConn{conn, r.leadership, leader}, nil
-}
-
 // MemberConn returns a connection to the peer port of another member, for the
 // services of Config.PeerServices.
 func (r *Replica) MemberConn(ctx context.Context, member uint64) (grpc.ClientConnInterface, error) {
@@ -244,10 +228,10 @@ func (r *Replica) MemberConn(ctx context.Context, member uint64) (grpc.ClientCon
 // linearizable. It waits until the member is ready: a client that was answered
 // once finds this member's name on the member list, as it does with etcd, which
 // serves nobody before.
-func (r *Replica) Linearize(ctx context.Context) error { return r.whenReady(ctx, r.progress.wait) }
+func (r *Replica) Linearize(ctx context.Context) error { return r.whenReady(ctx, r.progress.cover) }
 
-// applyWait waits until an index is applied.
-type applyWait func(ctx context.Context, index uint64) error
+// applyWait waits until a read index is applied.
+type applyWait func(ctx context.Context, index readIndex) error
 
 func (r *Replica) whenReady(ctx context.Context, await applyWait) error {
 	select {
@@ -318,7 +302,6 @@ func (r *Replica) Close() error {
 		}
 		r.closed = errors.Join(r.closed, r.unlessWriteFails(func() error {
 			r.tasks.Wait()
-			r.commitNotifier.close()
 			return r.local.close()
 		}))
 	})

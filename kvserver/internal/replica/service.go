@@ -18,7 +18,7 @@ type peerService struct {
 
 // maxForwarded is how many batches of one member may be on their way at a time:
 // more than it sends.
-const maxForwarded = 4 * window
+const maxForwarded = 2 * maxOpen
 
 // Propose implements peerpb.PeerServer.
 func (s *peerService) Propose(stream grpc.BidiStreamingServer[peerpb.ProposeRequest, peerpb.ProposeResponse]) error {
@@ -64,25 +64,18 @@ func (s *peerService) propose(ctx context.Context, request *peerpb.ProposeReques
 	left := len(requests)
 	items := make([]proposal, len(requests))
 	for i, encoded := range requests {
-		settled := func(index uint64, err error) {
+		settled := func(err error) {
 			mu.Lock()
 			defer mu.Unlock()
 			switch {
-			case err == nil:
-				response.Committed = max(response.GetCommitted(), index)
 			case errors.Is(err, errNotLeader):
 				response.NotAppended = append(response.NotAppended, uint32(i))
-			default:
+			case err != nil:
 				response.Lost = true
 			}
-			if left--; left > 0 {
-				return
+			if left--; left == 0 {
+				answer(response)
 			}
-			if response.Committed > 0 {
-				response.Term = s.replica.leadership.led()
-				s.replica.commitNotifier.markKnown(request.GetOrigin(), response.Committed)
-			}
-			answer(response)
 		}
 		items[i] = proposal{abandoned: ctx.Done(), request: encoded, origin: request.GetOrigin(), onlyTerm: request.GetTerm(), settled: settled}
 	}
@@ -98,16 +91,15 @@ func (s *peerService) propose(ctx context.Context, request *peerpb.ProposeReques
 
 // ReadIndex implements peerpb.PeerServer.
 func (s *peerService) ReadIndex(ctx context.Context, request *peerpb.ReadIndexRequest) (*peerpb.ReadIndexResponse, error) {
-	if index, ok := s.replica.reader.followerConfirmed(request.GetOrigin(), request.GetTerm()); ok {
-		s.replica.reader.notifyOrigin(request.GetOrigin(), request.GetCommit(), index)
-		return &peerpb.ReadIndexResponse{Index: index}, nil
+	if read, ok := s.replica.reader.indexFor(Quorum{request.GetTerm(), request.GetVoters()}); ok {
+		return &peerpb.ReadIndexResponse{Index: read.index, Term: read.term}, nil
 	}
 	select {
-	case got := <-s.replica.reader.request(request.GetOrigin(), request.GetCommit()):
+	case got := <-s.replica.reader.request(request.GetOrigin()):
 		if got.err != nil {
 			return &peerpb.ReadIndexResponse{NotLeader: true}, nil //nolint:nilerr // the answer says it
 		}
-		return &peerpb.ReadIndexResponse{Index: got.index}, nil
+		return &peerpb.ReadIndexResponse{Index: got.index.index, Term: got.index.term}, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -122,6 +114,7 @@ func (s *peerService) Term(_ context.Context, request *peerpb.TermRequest) (*pee
 	}
 	if request.GetWithSpeed() {
 		s.replica.survey.answer(response)
+		response.ToQuorum = int64(s.replica.handover.advertisedRoundTrip())
 	}
 	return response, nil
 }
@@ -130,6 +123,9 @@ func (s *peerService) Term(_ context.Context, request *peerpb.TermRequest) (*pee
 func (s *peerService) Succession(_ context.Context, request *peerpb.SuccessionRequest) (*peerpb.SuccessionResponse, error) {
 	if request.GetStands() {
 		s.replica.detector.ElectionStarted()
+	}
+	if term := request.GetNearerThanLeaderOf(); term != 0 {
+		s.replica.handover.chosenAsNearer(term)
 	}
 	// The member that asks is running, and has lost its leader.
 	s.replica.peers.wake(request.GetOrigin())
@@ -150,6 +146,5 @@ func (s *peerService) Reconfigure(ctx context.Context, request *peerpb.Reconfigu
 	if err != nil {
 		return nil, err
 	}
-	s.replica.commitNotifier.notify(request.GetOrigin(), changed.index)
 	return &peerpb.ReconfigureResponse{Member: changed.Member, Index: changed.index, Members: infosOf(changed.Members)}, nil
 }

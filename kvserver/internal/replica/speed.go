@@ -26,6 +26,8 @@ const (
 	slowApply     slowReason = "apply"
 	slowBehind    slowReason = "behind"
 	slowProcessor slowReason = "processor"
+	// slowDistance is only a reason to hand over: the member is far from a quorum.
+	slowDistance slowReason = "distance"
 )
 
 // bottleneck is the slowest step of a write on this member.
@@ -115,4 +117,15 @@ func (s peerSpeeds) quorumSync(own ...time.Duration) time.Duration {
 	}
 	slices.Sort(syncs)
 	return syncs[min(s.quorum, len(syncs)-1)]
+}
+
+// hasQuorum reports whether this member and those that have answered are a quorum.
+func (s peerSpeeds) hasQuorum() bool {
+	answered := 1
+	for _, peer := range s.peers {
+		if peer.TermResponse != nil {
+			answered++
+		}
+	}
+	return s.quorum > 0 && answered >= s.quorum
 }

@@ -62,6 +62,7 @@ func Start(ctx context.Context, config Config) (*Replica, error) {
 	}
 	r.space = &space{Replica: r}
 	r.survey = &survey{engine: r.engine}
+	r.handover = &handover{Replica: r}
 	r.history = &historyCheck{engine: r.engine, conflicts: map[uint64]bool{}}
 	guard.servers = func() ([]raft.Server, error) { return serversOf(r.currentRaft()) }
 	opened := make(chan error, 1)
@@ -158,11 +159,13 @@ func (r *Replica) open() error {
 	}); err != nil {
 		return err
 	}
+	r.commits = &earlyCommits{self: r.Member(), led: r.leadership.led, view: r.view, committed: r.committed, voters: r.voters}
 	r.transport = transport.New(transport.Config{
 		Port: r.port, Self: r.Member(), Metrics: r.config.Metrics, Logger: hashicorpLogger("raft-net", r.logger), Events: r.logger,
 		Detector: r.detector, Stopped: r.ctx.Done(), Election: r.config.ElectionTimeout, Patience: r.config.ElectionTimeout / 8,
 		Stalled: r.survey.givesWay, Entry: r.log.GetLog, Durable: r.log.AwaitDurable, Current: r.isCurrent, View: r.view, Committed: r.committed,
 		Screen: r.history.screen, Adapt: r.adapt, Compressed: r.config.CompressLog,
+		CommitFor: r.commits.commitFor, OnSynced: r.commits.noteSynced, RoundTrip: r.roundTrips.to,
 	})
 	r.peers = newPeers(r.port)
 	if r.guard.isRemoved(r.Member()) {
@@ -190,8 +193,7 @@ func (r *Replica) open() error {
 			return r.stopCause()
 		}
 	}
-	applied, _ := r.machine.Applied()
-	r.progress.advance(applied)
+	r.progress.advance(r.machine.Applied())
 	r.wire()
 	return r.startRaft()
 }
@@ -222,9 +224,6 @@ func (r *Replica) openLog() error {
 	r.log.OnWrite = func(bytes int, took time.Duration) {
 		r.config.Metrics.FsyncSeconds.Observe(took.Seconds())
 		r.config.Metrics.LogBytes.Add(float64(bytes))
-		if r.commitReceiver != nil { // the start can write before it exists
-			r.commitReceiver.retry()
-		}
 	}
 	return nil
 }
@@ -241,17 +240,22 @@ func (r *Replica) stopCause() error {
 
 // wire connects the parts that work in the background.
 func (r *Replica) wire() {
-	r.commitNotifier = &commitNotifier{
-		self: r.Member(), transport: transport.SingleTry{Transport: r.transport}, leadership: r.leadership, locate: r.locate, others: r.others,
-		ctx: r.ctx, pending: map[uint64]uint64{}, known: map[uint64]uint64{},
+	pacer := newPacer(r.roundTrips.toQuorum, func() bool { return r.log.Writes.Pending(time.Now()) > 0 })
+	r.log.OnLateSync = func(term, index uint64) {
+		r.commits.noteSynced(r.Member(), term, index)
+		r.transport.SendCommit(index)
+		pacer.signal()
 	}
-	r.transport.OnCommitSent = r.commitNotifier.markKnown
+	r.onCommit = func(index uint64) {
+		r.transport.SendCommit(index)
+		pacer.committed()
+	}
 	r.commitReceiver = newCommitReceiver(r.committed, r.awaitRoom, r.transport.Inbox())
 	proposer := newProposer(&proposer{
 		self: r.Member(), raft: r.currentRaft, leadership: r.leadership,
 		forwarder: &forwarder{leadership: r.leadership, peers: r.peers, locate: r.locate, onCommit: r.commitReceiver.receive},
-		onCommit:  r.commitNotifier.notifyAll, metrics: r.config.Metrics, compress: r.config.CompressLog,
-		revocations: &revocations{progress: r.progress}, announcements: &r.announcements,
+		pacer:     pacer, roundTrips: &r.roundTrips, metrics: r.config.Metrics, compress: r.config.CompressLog,
+		revocations: &revocations{progress: r.progress},
 	})
 	r.submitter = &submitter{
 		local: r.local, proposer: proposer,
@@ -260,13 +264,13 @@ func (r *Replica) wire() {
 	r.members = &reconfigurer{
 		self: r.Member(), strict: r.config.StrictReconfig, learners: r.config.MaxLearners,
 		raft: r.currentRaft, machine: r.machine, leadership: r.leadership, leading: r.Leading,
-		progress: r.progress, peers: r.peers, notifier: r.commitNotifier,
+		progress: r.progress, peers: r.peers, onRemoved: r.notifyRemoved,
 		patience: r.config.ElectionTimeout, logger: r.logger, turn: make(chan struct{}, 1),
 	}
 	r.reader = newReader(&reader{
 		self: r.Member(), raft: r.currentRaft, leadership: r.leadership, peers: r.peers,
-		voters: r.voters, notify: r.commitNotifier.notify, roundTimeout: r.config.ElectionTimeout, stopped: r.ctx.Done(),
-		rounds: r.config.Metrics.ReadRounds,
+		voters: r.voters, roundTimeout: r.config.ElectionTimeout, stopped: r.ctx.Done(),
+		rounds: r.config.Metrics.ReadRounds, commits: r.commits, roundTrips: &r.roundTrips,
 	})
 	r.elector = &elector{r.engine, r.peers}
 	r.server = grpc.NewServer(grpc.MaxRecvMsgSize(maxPeerMessage), grpc.MaxSendMsgSize(maxPeerMessage),
@@ -282,7 +286,7 @@ func (r *Replica) wire() {
 func (r *Replica) launch() {
 	prober := &prober{
 		self: r.Member(), members: r.machine.Members, peers: r.peers, metrics: &r.config.Metrics.Peers,
-		removed: r.machine.Membership().Removed, longest: &r.proposer.pacer.roundTrip, interval: r.config.Platform.Interval(probeInterval),
+		removed: r.machine.Membership().Removed, roundTrips: &r.roundTrips, interval: r.config.Platform.Interval(probeInterval),
 	}
 	upkeep := &upkeep{r.engine}
 	removal := func(ctx context.Context) { upkeep.removeHistory(ctx, r.space) }
@@ -292,7 +296,7 @@ func (r *Replica) launch() {
 	for _, task := range []func(context.Context){
 		r.proposer.run, r.reader.run, r.commitReceiver.run, promote, announcer.run, r.replaceOnDemand, prober.run, r.elector.run,
 		snapshots, removal, upkeep.watchDisk, r.space.watch, r.guard.queryMembers,
-		r.history.run, historyKeeper{r.local}.run, standby{r.engine}.run, r.survey.run, (&handover{Replica: r}).run,
+		r.history.run, historyKeeper{r.local}.run, standby{r.engine}.run, r.survey.run, r.handover.run,
 	} {
 		r.do(task)
 	}

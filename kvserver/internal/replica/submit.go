@@ -54,7 +54,7 @@ func (s *submitter) submitBetween(ctx context.Context, onlyTerm uint64, before [
 		}
 	}
 	defer s.waiters.forget(id)
-	items[len(before)].settled = func(_ uint64, err error) {
+	items[len(before)].settled = func(err error) {
 		var unknown unknownOutcome
 		switch {
 		case errors.As(err, &unknown):
@@ -146,7 +146,7 @@ func (r *announcer) run(ctx context.Context) {
 			err = outcome.Err
 		}
 		if err == nil {
-			err = r.linearize(attempt, r.progress.wait)
+			err = r.linearize(attempt, r.progress.cover)
 		}
 		cancel()
 		if err == nil {

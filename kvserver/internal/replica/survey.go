@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -35,6 +36,7 @@ func (s *survey) run(ctx context.Context) {
 		}
 		speeds := s.askAll(ctx)
 		s.latest.Store(&speeds)
+		s.measureDistance(speeds)
 		s.allowForSyncs(speeds.quorumSync(atWorst(&s.log.Writes, time.Now())))
 		s.judge(speeds)
 		for _, peer := range speeds.peers {
@@ -65,6 +67,21 @@ func (s *survey) bottleneck(estimate func(*timing.Operations, time.Time) time.Du
 		sync: estimate(&s.log.Writes, now), apply: estimate(&s.progress.applies, now),
 		processor: wakeUps * estimate(&s.starvation.Operations, now), behind: s.applied.Behind(applied, now),
 	}.bottleneck()
+}
+
+// measureDistance finds the round trip to the nearest quorum of the voters that have answered.
+func (s *survey) measureDistance(speeds peerSpeeds) {
+	roundTrips := []time.Duration{0} // to this member
+	for _, peer := range speeds.peers {
+		if peer.TermResponse != nil {
+			s.roundTrips.observe(peer.member, peer.roundTrip)
+			roundTrips = append(roundTrips, s.roundTrips.to(peer.member))
+		}
+	}
+	slices.Sort(roundTrips)
+	if speeds.hasQuorum() {
+		s.roundTrips.quorum.Store(int64(roundTrips[speeds.quorum-1]))
+	}
 }
 
 func (s *survey) judge(others peerSpeeds) {

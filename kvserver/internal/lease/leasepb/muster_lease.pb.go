@@ -25,8 +25,12 @@ const (
 )
 
 type LeaseRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            int64                  `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    int64                  `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The asking member uses the answer only if it finds a quorum of these
+	// voters in this term. They are sorted.
+	Term          uint64   `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	Voters        []uint64 `protobuf:"varint,3,rep,packed,name=voters,proto3" json:"voters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -66,6 +70,20 @@ func (x *LeaseRequest) GetId() int64 {
 		return x.Id
 	}
 	return 0
+}
+
+func (x *LeaseRequest) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *LeaseRequest) GetVoters() []uint64 {
+	if x != nil {
+		return x.Voters
+	}
+	return nil
 }
 
 type LeaseResponse struct {
@@ -143,9 +161,11 @@ var File_muster_lease_proto protoreflect.FileDescriptor
 
 const file_muster_lease_proto_rawDesc = "" +
 	"\n" +
-	"\x12muster_lease.proto\x12\x0fmuster.lease.v1\"\x1e\n" +
+	"\x12muster_lease.proto\x12\x0fmuster.lease.v1\"J\n" +
 	"\fLeaseRequest\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\x03R\x02id\"y\n" +
+	"\x02id\x18\x01 \x01(\x03R\x02id\x12\x12\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x16\n" +
+	"\x06voters\x18\x03 \x03(\x04R\x06voters\"y\n" +
 	"\rLeaseResponse\x12\x1d\n" +
 	"\n" +
 	"not_leader\x18\x01 \x01(\bR\tnotLeader\x12\x1b\n" +

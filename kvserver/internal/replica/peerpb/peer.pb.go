@@ -286,7 +286,7 @@ type ProposeResponse struct {
 	// That of the request.
 	Number uint64 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
 	// The last index at which one of the requests committed, and the term that
-	// the leader led then; 0 when none did.
+	// the leader led then. Only a leader of 0.11.0 tells them.
 	Committed uint64 `protobuf:"varint,3,opt,name=committed,proto3" json:"committed,omitempty"`
 	Term      uint64 `protobuf:"varint,4,opt,name=term,proto3" json:"term,omitempty"`
 	// True when the leader lost its place, and with it sight of some of the
@@ -375,11 +375,15 @@ type ReadIndexRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The id of the asking member.
 	Origin uint64 `protobuf:"varint,1,opt,name=origin,proto3" json:"origin,omitempty"`
-	// The highest index that the asking member knows to be committed.
+	// The highest index that the asking member knows to be committed. A leader
+	// of 0.11.0 sends it a newer one.
 	Commit uint64 `protobuf:"varint,2,opt,name=commit,proto3" json:"commit,omitempty"`
 	// The asking member's raft term, as it was after the reads had begun. 0 when
 	// the member does not tell.
-	Term          uint64 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
+	Term uint64 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
+	// The member uses the answer only if it finds a quorum of these voters in
+	// that term. They are sorted.
+	Voters        []uint64 `protobuf:"varint,4,rep,packed,name=voters,proto3" json:"voters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -435,11 +439,21 @@ func (x *ReadIndexRequest) GetTerm() uint64 {
 	return 0
 }
 
+func (x *ReadIndexRequest) GetVoters() []uint64 {
+	if x != nil {
+		return x.Voters
+	}
+	return nil
+}
+
 type ReadIndexResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Index uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
 	// True when this member does not lead or could not prove that it does.
-	NotLeader     bool `protobuf:"varint,2,opt,name=not_leader,json=notLeader,proto3" json:"not_leader,omitempty"`
+	NotLeader bool `protobuf:"varint,2,opt,name=not_leader,json=notLeader,proto3" json:"not_leader,omitempty"`
+	// The leader's term. The entry at index can be lost with that leader. 0 when
+	// it is committed.
+	Term          uint64 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -486,6 +500,13 @@ func (x *ReadIndexResponse) GetNotLeader() bool {
 		return x.NotLeader
 	}
 	return false
+}
+
+func (x *ReadIndexResponse) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
 }
 
 type TermRequest struct {
@@ -548,7 +569,10 @@ type TermResponse struct {
 	// The same for a sync of its log.
 	Sync int64 `protobuf:"varint,6,opt,name=sync,proto3" json:"sync,omitempty"`
 	// True when the member has found itself much slower than the others.
-	Suspect       bool `protobuf:"varint,7,opt,name=suspect,proto3" json:"suspect,omitempty"`
+	Suspect bool `protobuf:"varint,7,opt,name=suspect,proto3" json:"suspect,omitempty"`
+	// How long the member's round trip to a quorum takes, in nanoseconds. 0 when
+	// it is not to become the leader because of that.
+	ToQuorum      int64 `protobuf:"varint,8,opt,name=to_quorum,json=toQuorum,proto3" json:"to_quorum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -632,14 +656,24 @@ func (x *TermResponse) GetSuspect() bool {
 	return false
 }
 
+func (x *TermResponse) GetToQuorum() int64 {
+	if x != nil {
+		return x.ToQuorum
+	}
+	return 0
+}
+
 type SuccessionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The id of the asking member.
 	Origin uint64 `protobuf:"varint,1,opt,name=origin,proto3" json:"origin,omitempty"`
 	// True when the asking member stands for election now.
-	Stands        bool `protobuf:"varint,2,opt,name=stands,proto3" json:"stands,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Stands bool `protobuf:"varint,2,opt,name=stands,proto3" json:"stands,omitempty"`
+	// Unless 0, the leader of this term is about to transfer its leadership to
+	// the member, because that is nearer to a quorum.
+	NearerThanLeaderOf uint64 `protobuf:"varint,3,opt,name=nearer_than_leader_of,json=nearerThanLeaderOf,proto3" json:"nearer_than_leader_of,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *SuccessionRequest) Reset() {
@@ -684,6 +718,13 @@ func (x *SuccessionRequest) GetStands() bool {
 		return x.Stands
 	}
 	return false
+}
+
+func (x *SuccessionRequest) GetNearerThanLeaderOf() uint64 {
+	if x != nil {
+		return x.NearerThanLeaderOf
+	}
+	return 0
 }
 
 type SuccessionResponse struct {
@@ -1099,18 +1140,20 @@ const file_peer_proto_rawDesc = "" +
 	"\x04term\x18\x04 \x01(\x04R\x04term\x12\x12\n" +
 	"\x04lost\x18\x05 \x01(\bR\x04lost\x12\x1d\n" +
 	"\n" +
-	"keeps_term\x18\x06 \x01(\bR\tkeepsTerm\"V\n" +
+	"keeps_term\x18\x06 \x01(\bR\tkeepsTerm\"n\n" +
 	"\x10ReadIndexRequest\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\x04R\x06origin\x12\x16\n" +
 	"\x06commit\x18\x02 \x01(\x04R\x06commit\x12\x12\n" +
-	"\x04term\x18\x03 \x01(\x04R\x04term\"H\n" +
+	"\x04term\x18\x03 \x01(\x04R\x04term\x12\x16\n" +
+	"\x06voters\x18\x04 \x03(\x04R\x06voters\"\\\n" +
 	"\x11ReadIndexResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x1d\n" +
 	"\n" +
-	"not_leader\x18\x02 \x01(\bR\tnotLeader\",\n" +
+	"not_leader\x18\x02 \x01(\bR\tnotLeader\x12\x12\n" +
+	"\x04term\x18\x03 \x01(\x04R\x04term\",\n" +
 	"\vTermRequest\x12\x1d\n" +
 	"\n" +
-	"with_speed\x18\x01 \x01(\bR\twithSpeed\"\xbe\x01\n" +
+	"with_speed\x18\x01 \x01(\bR\twithSpeed\"\xdb\x01\n" +
 	"\fTermResponse\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x18\n" +
 	"\aapplied\x18\x02 \x01(\x04R\aapplied\x12\x16\n" +
@@ -1118,10 +1161,12 @@ const file_peer_proto_rawDesc = "" +
 	"\x0eshort_of_space\x18\x04 \x01(\bR\fshortOfSpace\x12\x14\n" +
 	"\x05delay\x18\x05 \x01(\x03R\x05delay\x12\x12\n" +
 	"\x04sync\x18\x06 \x01(\x03R\x04sync\x12\x18\n" +
-	"\asuspect\x18\a \x01(\bR\asuspect\"C\n" +
+	"\asuspect\x18\a \x01(\bR\asuspect\x12\x1b\n" +
+	"\tto_quorum\x18\b \x01(\x03R\btoQuorum\"v\n" +
 	"\x11SuccessionRequest\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\x04R\x06origin\x12\x16\n" +
-	"\x06stands\x18\x02 \x01(\bR\x06stands\"\xd8\x01\n" +
+	"\x06stands\x18\x02 \x01(\bR\x06stands\x121\n" +
+	"\x15nearer_than_leader_of\x18\x03 \x01(\x04R\x12nearerThanLeaderOf\"\xd8\x01\n" +
 	"\x12SuccessionResponse\x12;\n" +
 	"\x04view\x18\x01 \x01(\x0e2'.muster.peer.v1.SuccessionResponse.ViewR\x04view\x12\x1b\n" +
 	"\tcan_stand\x18\x02 \x01(\bR\bcanStand\x12\x1b\n" +

@@ -19,6 +19,7 @@ import (
 	"muster/kvserver/disk"
 	"muster/kvserver/hint"
 	"muster/kvserver/internal/replica/internal/compressed"
+	"muster/kvserver/internal/replica/internal/plant"
 	"muster/kvserver/internal/replica/internal/timing"
 	"muster/kvserver/report"
 )
@@ -44,6 +45,8 @@ type Log struct {
 	closeFiles func()
 	// OnWrite, unless nil, is called after each synced write. Set it before the first write.
 	OnWrite func(bytes int, took time.Duration)
+	// OnLateSync, unless nil, is called when the leader has synced entries beside their replication. Set it before raft starts.
+	OnLateSync func(term, index uint64)
 	// Writes last until their entries are synced.
 	Writes  timing.Operations
 	reads   timing.Operations
@@ -119,6 +122,11 @@ func (l *Log) StoreLogs(logs []*raft.Log) error {
 	began := time.Now()
 	l.Writes.Begin(began)
 	first, last, count := logs[0].Index, logs[len(logs)-1].Index, len(logs)
+	late, term := l.late.mayBeLate(logs), logs[len(logs)-1].Term
+	report := late && l.OnLateSync != nil
+	if report && plant.CommitBeforeSync {
+		l.OnLateSync(term, last)
+	}
 	done := func(err error) error {
 		l.Writes.End(began, time.Now())
 		if err != nil {
@@ -129,9 +137,12 @@ func (l *Log) StoreLogs(logs []*raft.Log) error {
 			l.OnWrite(size, time.Since(began))
 		}
 		l.late.durable.Store(last)
+		if report {
+			l.OnLateSync(term, last)
+		}
 		return nil
 	}
-	if l.late.mayBeLate(logs) {
+	if late {
 		return l.storeLate(logs, done)
 	}
 	return done(l.entries.StoreLogs(sealed(logs)))

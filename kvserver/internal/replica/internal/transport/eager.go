@@ -3,8 +3,8 @@ package transport
 import "github.com/hashicorp/raft"
 
 // eagerPipeline goes on sending until a follower has all committed entries. raft sends one message for each new entry or
-// CommitTimeout, so a follower of a quiet cluster would catch up at the pace of that timer. The pipeline below has two
-// messages under way, which bounds the memory.
+// CommitTimeout, so a follower of a quiet cluster would catch up at the pace of that timer. The pipeline below blocks
+// while the connection is full or an answer is overdue, which bounds the memory.
 type eagerPipeline struct {
 	raft.AppendPipeline
 	transport *Transport

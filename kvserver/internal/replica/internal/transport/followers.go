@@ -13,6 +13,8 @@ type Follower struct {
 	Contact time.Time
 	// Confirmed is the last entry that the member has confirmed, or else is assumed to have; 0 if unknown.
 	Confirmed uint64
+	// end is an empty message that follows the last accepted one.
+	end raft.AppendEntriesRequest
 }
 
 // followers are those of the latest term that this member has led.
@@ -38,7 +40,10 @@ func (f *followers) note(id raft.ServerID, request *raft.AppendEntriesRequest, a
 	}
 	switch {
 	case answer != nil && answer.Success:
-		follower.Confirmed = max(follower.Confirmed, request.PrevLogEntry+uint64(len(request.Entries)))
+		follower.Confirmed = max(follower.Confirmed, lastEntry(request))
+		if !isHeartbeat(request) {
+			follower.end = emptyAfter(request)
+		}
 	case answer != nil:
 		follower.Confirmed = min(follower.Confirmed, max(answer.LastLog, 1))
 	case follower.Confirmed == 0:
@@ -53,4 +58,11 @@ func (f *followers) Follower(term uint64, id raft.ServerID) (Follower, bool) {
 	defer f.mu.Unlock()
 	follower, ok := f.known[id]
 	return follower, ok && term == f.term
+}
+
+// lastAccepted returns an empty message that follows the last one that the member has accepted.
+func (f *followers) lastAccepted(id raft.ServerID) raft.AppendEntriesRequest {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.known[id].end
 }

@@ -15,15 +15,14 @@ type heldPipeline struct {
 	raft.AppendPipeline
 	admit   func(*raft.AppendEntriesRequest) error
 	release func(raft.AppendFuture) error
-	sent    func(*raft.AppendEntriesRequest)
 	ready   chan raft.AppendFuture
 	closed  chan struct{}
 	closing sync.Once
 }
 
-func holdPipeline(pipeline raft.AppendPipeline, admit func(*raft.AppendEntriesRequest) error, release func(raft.AppendFuture) error, sent func(*raft.AppendEntriesRequest)) *heldPipeline {
+func holdPipeline(pipeline raft.AppendPipeline, admit func(*raft.AppendEntriesRequest) error, release func(raft.AppendFuture) error) *heldPipeline {
 	p := &heldPipeline{
-		AppendPipeline: pipeline, admit: admit, release: release, sent: sent,
+		AppendPipeline: pipeline, admit: admit, release: release,
 		ready: make(chan raft.AppendFuture), closed: make(chan struct{}),
 	}
 	go p.pass()
@@ -67,11 +66,7 @@ func (p *heldPipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft
 	if err := p.admit(args); err != nil {
 		return nil, err
 	}
-	future, err := p.AppendPipeline.AppendEntries(args, resp)
-	if err == nil {
-		p.sent(args)
-	}
-	return future, err
+	return p.AppendPipeline.AppendEntries(args, resp)
 }
 
 // Close implements raft.AppendPipeline.
@@ -80,8 +75,8 @@ func (p *heldPipeline) Close() error {
 	return p.AppendPipeline.Close()
 }
 
-// openPipeline returns a pipeline that sends compressed entries only if its connection has agreed to them.
-func (t *Transport) openPipeline(id raft.ServerID, route raft.ServerAddress) (raft.AppendPipeline, error) {
+// openPipeline also reports whether the connection has agreed to compressed entries.
+func (t *Transport) openPipeline(id raft.ServerID, route raft.ServerAddress) (raft.AppendPipeline, bool, error) {
 	offered := &offer{route: route}
 	if t.Compressed {
 		// raft has no idle connection for a unique target, so it dials.
@@ -90,7 +85,7 @@ func (t *Transport) openPipeline(id raft.ServerID, route raft.ServerAddress) (ra
 		defer t.layer.offers.Delete(route)
 	}
 	pipeline, err := t.NetworkTransport.AppendEntriesPipeline(id, route)
-	return boundedPipeline{pipeline, offered.accepted}, err
+	return pipeline, offered.accepted, err
 }
 
 type boundedPipeline struct {

@@ -39,7 +39,7 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 		// Unlike a heartbeat, this gets no answer from a member whose disk hangs.
 		probe := &raft.AppendEntriesRequest{RPCHeader: args.RPCHeader, Term: args.Term, PrevLogEntry: args.LastLogIndex, PrevLogTerm: args.LastLogTerm}
 		for t.awaitResend(args.Term, id, target) {
-			if t.appendOnce(id, target, probe, &raft.AppendEntriesResponse{}) == nil {
+			if t.AppendOnce(id, target, probe, &raft.AppendEntriesResponse{}) == nil {
 				break
 			}
 		}

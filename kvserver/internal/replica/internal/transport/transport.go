@@ -46,6 +46,7 @@ var errStalled = errors.New("this member does not act as leader because its disk
 //   - This member can send messages to its own raft; see Inbox.
 //   - A snapshot or entries that arrive late or twice do no harm; see Config.Adapt.
 //   - A snapshot that holds raft up is interrupted; see arrival.
+//   - A follower is told of a commit at once; see commitPipeline.
 //   - A commit does not wait for the sync of the entries that come with it; see commitAhead.
 //   - A leader cannot overwrite applied entries; see Config.Screen.
 //   - A leader's heartbeat is answered here when raft cannot answer it because it
@@ -56,10 +57,8 @@ type Transport struct {
 	*outgoing
 	followers
 	Config
-	// OnCommitSent, unless nil, is called when a commit index was sent to a member. Set it
-	// before raft starts.
-	OnCommitSent func(member, index uint64)
 
+	pipelines sync.Map // the open *commitPipeline as keys
 	layer     *streamLayer
 	catchUps  catchUps
 	arrivals  []*arrival // belongs to receive
@@ -94,6 +93,12 @@ type Config struct {
 	View func() (term, leader uint64)
 	// Committed returns this member's commit index.
 	Committed func() uint64
+	// CommitFor returns the commit index for a message of the term to a member, which ends at the entry last.
+	CommitFor func(member, term, last uint64) uint64
+	// OnSynced is called when a member has confirmed the leader's log up to an index.
+	OnSynced func(member, term, index uint64)
+	// RoundTrip returns the time that the network takes to a member and back.
+	RoundTrip func(member uint64) time.Duration
 	// Entry reads the local log.
 	Entry func(index uint64, entry *raft.Log) error
 	// Screen returns an error for a message that raft must not get.
@@ -111,6 +116,8 @@ func New(config Config) *Transport {
 			MaxPool: maxPool,
 			Timeout: requestTimeout,
 			Logger:  config.Logger,
+
+			MaxRPCsInFlight: maxUnanswered,
 		}),
 		outgoing: layer.outgoing,
 		layer:    layer,
@@ -253,7 +260,7 @@ func (t *Transport) Shut() error {
 // AppendEntries implements raft.Transport.
 func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	for {
-		err := t.appendOnce(id, target, args, resp)
+		err := t.AppendOnce(id, target, args, resp)
 		// raft itself repeats heartbeats often enough.
 		if err == nil || isHeartbeat(args) || !t.awaitResend(args.Term, id, target) {
 			return err
@@ -275,7 +282,8 @@ func (t *Transport) awaitResend(term uint64, id raft.ServerID, target raft.Serve
 	}
 }
 
-func (t *Transport) appendOnce(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+// AppendOnce is AppendEntries for a message that is useful now or not at all.
+func (t *Transport) AppendOnce(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if t.Stalled() {
 		if len(args.Entries) == 0 {
 			t.Metrics.HeartbeatFailures.Inc()
@@ -300,10 +308,7 @@ func (t *Transport) appendOnce(id raft.ServerID, target raft.ServerAddress, args
 	if err != nil {
 		return err
 	}
-	t.note(id, args, resp)
-	if resp.Success {
-		t.noteCommitSent(id, args)
-	}
+	t.noteAnswer(id, args, resp)
 	return awaitEntries(args, t.Durable)
 }
 
@@ -334,27 +339,26 @@ func (t *Transport) holdRemoval(id raft.ServerID, args *raft.AppendEntriesReques
 	return nil
 }
 
-// noteCommitSent records which commit index was sent to a member.
-func (t *Transport) noteCommitSent(id raft.ServerID, args *raft.AppendEntriesRequest) {
-	if member, err := raftconfig.MemberID(id); err == nil && t.OnCommitSent != nil {
-		t.OnCommitSent(member, args.LeaderCommitIndex)
+// noteAnswer records what a member has confirmed. With more than three voters, that can complete another member's quorum.
+func (t *Transport) noteAnswer(id raft.ServerID, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) {
+	t.note(id, args, resp)
+	if member, err := raftconfig.MemberID(id); err == nil && resp.Success && len(args.Entries) > 0 {
+		t.OnSynced(member, args.Term, lastEntry(args))
+		t.SendCommit(lastEntry(args))
 	}
-}
-
-// SingleTry sends a message only once: it is useful now or not at all.
-type SingleTry struct{ *Transport }
-
-// AppendEntries implements raft.Transport.
-func (o SingleTry) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	return o.appendOnce(id, target, args, resp)
 }
 
 // AppendEntriesPipeline implements raft.Transport.
 func (t *Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {
-	pipeline, err := t.openPipeline(id, raftconfig.Route(id, target))
+	member, err := raftconfig.MemberID(id)
 	if err != nil {
 		return nil, err
 	}
+	network, takesCompressed, err := t.openPipeline(id, raftconfig.Route(id, target))
+	if err != nil {
+		return nil, err
+	}
+	commits := t.withCommits(network, member, t.lastAccepted(id))
 	admit := func(args *raft.AppendEntriesRequest) error {
 		if t.Stalled() {
 			return errStalled
@@ -363,15 +367,13 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 		return t.holdRemoval(id, args)
 	}
 	release := func(answered raft.AppendFuture) error {
+		commits.noteAnswer()
 		if answered.Error() == nil {
-			t.note(id, answered.Request(), answered.Response())
+			t.noteAnswer(id, answered.Request(), answered.Response())
 		}
 		return awaitEntries(answered.Request(), t.Durable)
 	}
-	held := holdPipeline(pipeline, admit, release, func(args *raft.AppendEntriesRequest) {
-		t.Metrics.Appends.Sent.Add(1)
-		t.noteCommitSent(id, args)
-	})
+	held := holdPipeline(boundedPipeline{commits, takesCompressed}, admit, release)
 	return &quietPipeline{AppendPipeline: eagerPipeline{held, t}, repeat: t.Election}, nil
 }
 
@@ -397,7 +399,7 @@ func bound(args *raft.AppendEntriesRequest, most int) {
 			break
 		}
 	}
-	args.LeaderCommitIndex = min(args.LeaderCommitIndex, args.PrevLogEntry+uint64(len(args.Entries)))
+	args.LeaderCommitIndex = min(args.LeaderCommitIndex, lastEntry(args))
 }
 
 // RequestVote implements raft.Transport.

@@ -25,6 +25,9 @@ func newTransport(port *peerport.Port, member uint64) *Transport {
 		Current:   func(uint64, raft.ServerID, raft.ServerAddress) bool { return false },
 		View:      func() (uint64, uint64) { return 0, 0 },
 		Committed: func() uint64 { return 0 },
+		CommitFor: func(_, _, _ uint64) uint64 { return 0 },
+		OnSynced:  func(_, _, _ uint64) {},
+		RoundTrip: func(uint64) time.Duration { return 0 },
 		Screen:    func(any) error { return nil },
 		Adapt:     func(rpc raft.RPC, _ <-chan struct{}) raft.RPC { return rpc },
 	})
