@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"muster/kvserver/test/chaos/history"
 	"muster/kvserver/test/chaos/liveness"
 	"muster/kvserver/test/chaos/load"
+	"muster/kvserver/test/chaos/proxy"
 	"muster/kvserver/test/chaos/report"
 )
 
@@ -70,6 +72,7 @@ func (s *stage) prepare(ctx context.Context, episode int) (int64, error) {
 			Flags:     []string{"--snapshot-count", fmt.Sprint(faults.SnapshotCount), "--snapshot-catchup-entries", fmt.Sprint(faults.CatchupEntries)},
 			Disks:     s.options.disks,
 			Simulator: s.simulator,
+			Distance:  s.distance(episode),
 			Notify:    s.happened,
 			Exited:    s.exited,
 		})
@@ -88,6 +91,16 @@ func (s *stage) prepare(ctx context.Context, episode int) (int64, error) {
 		}
 	}
 	return s.cluster.Healthy(ctx)
+}
+
+// distance returns the delays between the members of a cluster that begins with the episode, or nil. Two of three
+// clusters have them. In a calm one, a far leader must not cause an election.
+func (s *stage) distance(episode int) func(proxy.Line) time.Duration {
+	seed := s.options.seed + uint64(episode)
+	if s.options.calm || rand.New(rand.NewPCG(seed, 0)).IntN(3) == 0 {
+		return nil
+	}
+	return proxy.UnequalDistances(seed)
 }
 
 func (s *stage) happened(member, what string) {

@@ -30,6 +30,8 @@ var plants = []string{
 	"plant_proposed_twice",
 	"plant_watch_gap",
 	"plant_lost_identity",
+	"plant_uncovered_reads",
+	"plant_commit_before_sync",
 }
 
 func (o *options) chosenPlants() []string {

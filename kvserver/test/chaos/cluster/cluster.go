@@ -34,6 +34,8 @@ type Options struct {
 	Simulator Simulator
 	// Direct lets the members connect to each other without Network.
 	Direct bool
+	// Distance, unless nil, is that of Network.
+	Distance func(proxy.Line) time.Duration
 	// Notify is called with what happens to a member.
 	Notify func(member, what string)
 	// Exited is called when a member has ended by itself, with its last words, and
@@ -68,6 +70,9 @@ func Start(options Options) (*Cluster, error) {
 	if s := options.Simulator; s != nil {
 		c.host, c.scheme, c.Network = s.Host(), s.Scheme(), proxy.New(s.Origin)
 		c.Network.Sockets = s
+	}
+	if options.Distance != nil {
+		c.Network.Distance = options.Distance
 	}
 	for range options.Size {
 		m, err := c.newMember()

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
 
 	"muster/kvserver/test/chaos/cluster"
 	"muster/kvserver/test/chaos/disk"
+	"muster/kvserver/test/chaos/proxy"
 )
 
 // luck decides how many unsynced writes of a file reach the disk before the
@@ -68,6 +70,38 @@ func losePowerOfAll(ctx context.Context, s *Scene, f Fault) error {
 	wait(ctx, f.Length)
 	s.all((*cluster.Member).Start)
 	return errors.Join(errs...)
+}
+
+// loseLastSync takes the leader's last entries from it, and then lets it form a quorum with the members that never had
+// them. A follower that has acknowledged one of those entries has lost a write.
+func loseLastSync(ctx context.Context, s *Scene, f Fault) error {
+	leader, others := s.leaderAndOthers(f.Choice)
+	half := (len(others) + 1) / 2
+	ahead, behind := others[:half], others[half:]
+	for _, m := range behind {
+		s.Cluster.Network.Set(proxy.Line{From: leader.Name, To: m.Name}, proxy.Quality{Cut: true})
+	}
+	s.Happened(leader.Name, "has a slow disk")
+	leader.Disk.Trouble(busyDisk)
+	wait(ctx, 700*time.Millisecond)
+	leader.Disk.CutPower()
+	for _, m := range slices.Concat([]*cluster.Member{leader}, ahead) {
+		m.Kill()
+		s.Happened(m.Name, "killed")
+	}
+	s.Happened(leader.Name, "lost power")
+	leader.Disk.Trouble(disk.Trouble{})
+	err := leader.Disk.LosePower(luck(f.Choice))
+	for _, m := range behind {
+		s.Cluster.Network.Reset(leader.Name, m.Name) // with the entries that it has held back
+		s.Cluster.Network.Set(proxy.Line{From: leader.Name, To: m.Name}, proxy.Quality{})
+	}
+	leader.Start()
+	wait(ctx, f.Length)
+	for _, m := range ahead {
+		m.Start()
+	}
+	return err
 }
 
 // trouble gives a member a bad disk for as long as the fault lasts.

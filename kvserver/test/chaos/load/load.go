@@ -25,6 +25,8 @@ const (
 	// groups of keys that are read and overwritten; see history.GroupSize.
 	groups         = 8
 	requestTimeout = time.Second
+	// One of readBackEvery writes is read at once from another member.
+	readBackEvery = 3
 	// failurePause keeps a client from asking a member that is down all the time.
 	failurePause = 5 * time.Millisecond
 	// simulatedPause is the longest one between two requests of a worker in a simulation.
@@ -140,19 +142,27 @@ func (l *Load) work(conns *connections, client, part int) {
 		if l.cluster.Simulated() {
 			pause(l.ctx, time.Duration(w.random.Int64N(int64(simulatedPause))))
 		}
-		members := l.cluster.Members()
-		m := members[at%len(members)]
-		conn, err := conns.to(m)
-		if err == nil {
-			o := w.choose()
-			o.Member = m.Name
-			err = w.do(pb.NewKVClient(conn), o)
+		members, o := l.cluster.Members(), w.choose()
+		err := w.ask(conns, members[at%len(members)], o)
+		if err == nil && o.Writes() && len(members) > 1 && w.random.IntN(readBackEvery) == 0 {
+			// A follower can acknowledge a write before any other member knows of its commit.
+			other := members[(at+1+w.random.IntN(len(members)-1))%len(members)]
+			_ = w.ask(conns, other, &history.Operation{Client: client, Key: o.Key}) // a failed read shows nothing
 		}
 		if err != nil {
 			at++ // the next member may answer
 			pause(l.ctx, l.cluster.Pace(failurePause))
 		}
 	}
+}
+
+func (w *worker) ask(conns *connections, m *cluster.Member, o *history.Operation) error {
+	conn, err := conns.to(m)
+	if err != nil {
+		return err
+	}
+	o.Member = m.Name
+	return w.do(pb.NewKVClient(conn), o)
 }
 
 func pause(ctx context.Context, d time.Duration) {

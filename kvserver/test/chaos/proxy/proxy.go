@@ -7,6 +7,7 @@ import (
 	"bufio"
 	"bytes"
 	"errors"
+	"hash/crc32"
 	"io"
 	"math/rand/v2"
 	"net"
@@ -50,6 +51,8 @@ type Line struct{ From, To string }
 type Network struct {
 	// Sockets can be replaced before Listen.
 	Sockets Sockets
+	// Distance is added to the delay of a line, whatever its quality is. It can be replaced before Listen.
+	Distance func(Line) time.Duration
 
 	// origin tells which member has made a connection, and has sent first on it.
 	origin func(conn net.Conn, first []byte) (string, error)
@@ -74,9 +77,27 @@ type tcp struct{}
 func (tcp) Listen(address string) (net.Listener, error) { return net.Listen("tcp", address) }
 func (tcp) Dial(address string) (net.Conn, error)       { return net.Dial("tcp", address) }
 
+// UnequalDistances gives each line a delay of its own, which follows from the seed. A third of the lines are
+// within a zone, a third between zones, and a third between sites.
+func UnequalDistances(seed uint64) func(Line) time.Duration {
+	return func(line Line) time.Duration {
+		// Both directions are of one kind, and still differ.
+		pair := rand.New(rand.NewPCG(seed, uint64(crc32.ChecksumIEEE([]byte(min(line.From, line.To)+" "+max(line.From, line.To))))))
+		longest := []time.Duration{200 * time.Microsecond, 3 * time.Millisecond, 25 * time.Millisecond}[pair.IntN(3)]
+		there, back := pair.Int64N(int64(longest)), pair.Int64N(int64(longest))
+		if line.From < line.To {
+			return time.Duration(there)
+		}
+		return time.Duration(back)
+	}
+}
+
 // New returns a network of perfect lines.
 func New(origin func(conn net.Conn, first []byte) (string, error)) *Network {
-	return &Network{Sockets: tcp{}, origin: origin, qualities: map[Line]Quality{}, changed: make(chan struct{}), conns: map[net.Conn]Line{}}
+	return &Network{
+		Sockets: tcp{}, Distance: func(Line) time.Duration { return 0 },
+		origin: origin, qualities: map[Line]Quality{}, changed: make(chan struct{}), conns: map[net.Conn]Line{},
+	}
 }
 
 // Listen passes on to address what arrives at front for the member.
@@ -156,7 +177,7 @@ func (n *Network) pump(from io.Reader, to io.Writer, line, opened Line) {
 	stop := make(chan struct{})
 	go func() {
 		defer close(pieces)
-		data := make([]byte, 32<<10)
+		data, distance := make([]byte, 32<<10), n.Distance(line)
 		for {
 			count, err := from.Read(data)
 			if err != nil {
@@ -167,7 +188,7 @@ func (n *Network) pump(from io.Reader, to io.Writer, line, opened Line) {
 				continue
 			}
 			select {
-			case pieces <- piece{bytes.Clone(data[:count]), time.Now().Add(delay(quality))}:
+			case pieces <- piece{bytes.Clone(data[:count]), time.Now().Add(distance + delay(quality))}:
 			case <-stop:
 				return
 			}
