@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"fmt"
 	"net"
+	"os"
 	"strings"
-	"syscall"
 	"time"
+
+	"muster/kvserver/test/benchmark/hrtimer"
 )
 
 // startRelays puts a relay before each peer port, if the members are to be apart.
@@ -49,12 +51,20 @@ func relay(listener net.Listener, address string, oneWay time.Duration) {
 	}
 }
 
+// copyLate keeps reading while earlier data waits, so that the delay does not limit the throughput.
 func copyLate(to, from net.Conn, delay time.Duration) {
+	defer func() { _ = to.Close() }()
+	timer, err := hrtimer.New()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "a relay drops a connection:", err)
+		return
+	}
+	defer timer.Close()
 	type chunk struct {
 		data []byte
 		due  time.Time
 	}
-	chunks := make(chan chunk, 256)
+	chunks := make(chan chunk, 1024)
 	go func() {
 		defer close(chunks)
 		for buffer := make([]byte, 64<<10); ; {
@@ -62,18 +72,16 @@ func copyLate(to, from net.Conn, delay time.Duration) {
 			if err != nil {
 				return
 			}
-			chunks <- chunk{bytes.Clone(buffer[:n]), time.Now().Add(delay)}
+			chunks <- chunk{due: time.Now().Add(delay), data: bytes.Clone(buffer[:n])}
 		}
 	}()
 	for c := range chunks {
-		// Go's timers round up to a millisecond in an idle process.
-		for left := time.Until(c.due); left > 0; left = time.Until(c.due) {
-			pause := syscall.NsecToTimespec(left.Nanoseconds())
-			_ = syscall.Nanosleep(&pause, nil) // a signal ends it early
+		err := timer.Until(c.due)
+		if err == nil {
+			_, err = to.Write(c.data)
 		}
-		if _, err := to.Write(c.data); err != nil {
+		if err != nil {
 			_ = from.Close()
 		}
 	}
-	_ = to.Close()
 }
