@@ -13,7 +13,7 @@ ROWS ?=
 # Only a whole run writes the manual.
 bench: installer = $(if $(ROWS)$(BENCHFLAGS),$(findstring installer,$(ROWS)),installer)
 bench: build $(RELEASED_PROGRAMS) $(ROOTFS)/lab ## measure etcd, the last release and this checkout (root); ROWS=TEXT selects
-	examples/lab/require ip:iproute2 iptables:iptables etcd:etcd-server
+	examples/lab/require ip:iproute2 iptables:iptables etcd:etcd-server strace:strace
 	: >.cache/installer-rows
 	$(if $(installer),$(LAB_TEST) -run TestInstallerCost -lab.released $(abspath $(RELEASED_PROGRAMS)) -lab.rows $(abspath .cache/installer-rows))
 	cd kvserver/test/benchmark && $(GO) run -exec '$(AS_ROOT)' . -rounds 3 -phase 10s -musterd $(abspath bin/musterd) -released $(abspath $(RELEASED_PROGRAMS))/musterd \

@@ -176,6 +176,7 @@ func run(ctx context.Context, o options) error {
 		"wide":           {wideStep("every request", false), wideStep("every request of version 2", true)},
 		"compaction":     {{"a large compaction", with(3, o.measureCompaction)}},
 		"sick":           sickSteps(ctx, tools.dir, o.sick, results),
+		"zones":          o.zoneSteps(ctx, tools.dir, results),
 		"rewrites":       {rewritten, rewritten},
 		"deletions":      {{"deleted keys", with(1, measureDeletions)}},
 		"apiserver":      {{fmt.Sprintf("Kubernetes, Pods compress to %.0f%%", 100*kubeload.CompressedShare()), with(3, o.measureKubernetes)}},
@@ -207,7 +208,7 @@ func run(ctx context.Context, o options) error {
 	}
 	rowsOf := map[string][]string{
 		"apiserver": kubernetesRows, "store": storeRows, "compaction": {"beside " + neighbours.InBackground}, "outages": outageRows,
-		"reboot": {rebootRows},
+		"reboot": {rebootRows}, "zones": zoneRows(),
 	}
 	begun := time.Now()
 	for round := range o.rounds {

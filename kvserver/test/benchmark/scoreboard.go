@@ -11,7 +11,7 @@ import (
 )
 
 // scoreboard has the parts of make bench. A row is never removed because musterd loses it.
-const scoreboard = "apiserver,store,reboot,compaction,outages,wide"
+const scoreboard = "apiserver,zones,store,reboot,compaction,outages,wide"
 
 // wants reports whether -rows selects one of some rows.
 func (o options) wants(rows ...string) bool {
