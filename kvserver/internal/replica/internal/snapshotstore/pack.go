@@ -19,49 +19,63 @@ const (
 	tarTrailer = 2 * tarBlock
 )
 
-// packDirectory streams the files of dir as a tar archive and returns its exact
-// size, which raft wants to know before it sends the first byte. The files must
-// not change meanwhile.
-func packDirectory(files vfs.FS, dir string) (io.ReadCloser, int64, error) {
-	names, size, err := listFiles(files, dir, "")
-	if err != nil {
-		return nil, 0, fmt.Errorf("list the checkpoint %s: %w", dir, err)
-	}
-	reader, writer := io.Pipe()
-	go func() { writer.CloseWithError(pack(writer, files, dir, names)) }()
-	return reader, size + tarTrailer, nil
+// packedFile is a file of an archive, and the bytes that it takes there.
+type packedFile struct {
+	name  string
+	bytes int64
 }
 
-// listFiles returns the names of the files below dir/sub, relative to dir, and
-// how many bytes they take in an archive.
-func listFiles(files vfs.FS, dir, sub string) (names []string, size int64, err error) {
+// archiveSize is exact, because raft wants to know it before it sends the first byte.
+func archiveSize(content []packedFile) int64 {
+	size := int64(tarTrailer)
+	for _, file := range content {
+		size += file.bytes
+	}
+	return size
+}
+
+// packFrom streams files of dir as a tar archive, from an offset on. The same files always give the same bytes.
+func packFrom(files vfs.FS, dir string, content []packedFile, offset int64) (io.ReadCloser, error) {
+	for len(content) > 0 && offset >= content[0].bytes {
+		content, offset = content[1:], offset-content[0].bytes
+	}
+	reader, writer := io.Pipe()
+	go func() { writer.CloseWithError(pack(writer, files, dir, content)) }()
+	if _, err := io.CopyN(io.Discard, reader, offset); err != nil {
+		return nil, errors.Join(err, reader.Close())
+	}
+	return reader, nil
+}
+
+// listFiles returns the files below dir/sub, with names relative to dir.
+func listFiles(files vfs.FS, dir, sub string) (content []packedFile, err error) {
 	entries, err := files.List(filepath.Join(dir, sub))
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	slices.Sort(entries)
 	for _, entry := range entries {
 		name := filepath.Join(sub, entry)
 		info, err := files.Stat(filepath.Join(dir, name))
 		if err != nil {
-			return nil, 0, err
+			return nil, err
 		}
-		below, bytes := []string{name}, tarBlock+(info.Size()+tarBlock-1)/tarBlock*tarBlock
+		below := []packedFile{{name, tarBlock + (info.Size()+tarBlock-1)/tarBlock*tarBlock}}
 		if info.IsDir() {
-			if below, bytes, err = listFiles(files, dir, name); err != nil {
-				return nil, 0, err
+			if below, err = listFiles(files, dir, name); err != nil {
+				return nil, err
 			}
 		}
-		names, size = append(names, below...), size+bytes
+		content = append(content, below...)
 	}
-	return names, size, nil
+	return content, nil
 }
 
-func pack(w io.Writer, files vfs.FS, dir string, names []string) error {
+func pack(w io.Writer, files vfs.FS, dir string, content []packedFile) error {
 	archive := tar.NewWriter(w)
-	for _, name := range names {
-		if err := packFile(archive, files, dir, name); err != nil {
-			return fmt.Errorf("pack %s: %w", name, err)
+	for _, file := range content {
+		if err := packFile(archive, files, dir, file.name); err != nil {
+			return fmt.Errorf("pack %s: %w", file.name, err)
 		}
 	}
 	return archive.Close()
@@ -92,16 +106,17 @@ func packFile(archive *tar.Writer, files vfs.FS, dir, name string) error {
 // file, and the directory itself, is synced.
 type unpacker struct {
 	*io.PipeWriter
-	done chan error
+	done chan struct{}
+	err  error // set before done is closed
 }
 
 func newUnpacker(files vfs.FS, dir string) *unpacker {
 	reader, writer := io.Pipe()
-	u := &unpacker{writer, make(chan error, 1)}
+	u := &unpacker{PipeWriter: writer, done: make(chan struct{})}
 	go func() {
-		err := unpack(reader, files, dir)
-		reader.CloseWithError(errors.Join(err, io.ErrClosedPipe))
-		u.done <- err
+		u.err = unpack(reader, files, dir)
+		close(u.done) // first, so that ended is true once a Write has failed
+		reader.CloseWithError(errors.Join(u.err, io.ErrClosedPipe))
 	}()
 	return u
 }
@@ -110,12 +125,23 @@ func (u *unpacker) Close() error {
 	if err := u.PipeWriter.Close(); err != nil {
 		return err
 	}
-	return <-u.done
+	<-u.done
+	return u.err
 }
 
 func (u *unpacker) abort() {
 	_ = u.CloseWithError(io.ErrUnexpectedEOF)
-	<-u.done //nolint:errcheck // what was unpacked is thrown away
+	<-u.done
+}
+
+// ended reports whether it takes no more data. A write to the disk can fail after Write has returned.
+func (u *unpacker) ended() bool {
+	select {
+	case <-u.done:
+		return true
+	default:
+		return false
+	}
 }
 
 func unpack(r io.Reader, files vfs.FS, dir string) error {

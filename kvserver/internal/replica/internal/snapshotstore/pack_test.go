@@ -27,10 +27,12 @@ func TestPackAndUnpack(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	stream, size, err := packDirectory(vfs.Default, from)
+	stream, err := openCheckpoint(vfs.Default, from)
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer stream.Close()
+	size := archiveSize(stream.content)
 	var packed bytes.Buffer
 	if n, err := io.Copy(&packed, stream); err != nil || n != size {
 		t.Fatalf("%d bytes came, %d were announced (%v)", n, size, err)
@@ -49,6 +51,22 @@ func TestPackAndUnpack(t *testing.T) {
 			t.Errorf("%s holds %d bytes (%v), want %d", name, len(got), err, len(text))
 		}
 	}
+
+	t.Run("from an offset", func(t *testing.T) {
+		for block := int64(0); block < size; block += tarBlock {
+			for _, offset := range []int64{block, block + 1, block + tarBlock - 1} {
+				if err := stream.ResumeAt(offset); err != nil {
+					t.Fatal(err)
+				}
+				if rest, err := io.ReadAll(stream); err != nil || !bytes.Equal(rest, packed.Bytes()[offset:]) {
+					t.Fatalf("the %d bytes from offset %d differ from those of the whole archive (%v)", len(rest), offset, err)
+				}
+			}
+		}
+		if stream.ResumeAt(size+1) == nil {
+			t.Error("an offset beyond the end is accepted")
+		}
+	})
 
 	t.Run("truncated", func(t *testing.T) {
 		for _, length := range []int{1, tarBlock, tarBlock + 10, packed.Len() / 2} {

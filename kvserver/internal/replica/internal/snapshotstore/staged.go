@@ -29,7 +29,7 @@ func (s *Store) Finish() error {
 		return hint.Add(report.Damaged.Wrap(fmt.Errorf("the database has applied index %d, but the snapshot record says index %d: "+
 			"the data directory is damaged", applied, s.current.Applied)), "restore it from a backup or replace the member")
 	}
-	return s.removeStaged()
+	return s.incoming.remove()
 }
 
 // Restore installs the staged snapshot.
@@ -56,7 +56,7 @@ func (s *Store) installLocked() error {
 	if err := s.recordLocked(done); err != nil {
 		return err
 	}
-	return s.removeStaged()
+	return s.incoming.remove()
 }
 
 // discardLocked gives up the staged snapshot, unless the disk has failed. No acknowledged
@@ -68,7 +68,7 @@ func (s *Store) discardLocked(cause error) error {
 	if err := s.recordStoreLocked(); err != nil {
 		return errors.Join(cause, err)
 	}
-	if err := s.removeStaged(); err != nil {
+	if err := s.incoming.remove(); err != nil {
 		return errors.Join(cause, err)
 	}
 	s.logger.Warn("a received snapshot was discarded; the leader will send another one", "error", cause)
@@ -89,11 +89,4 @@ func (s *Store) recordStoreLocked() error {
 	}
 	s.current = nil
 	return disk.SyncDir(s.files, s.dir)
-}
-
-func (s *Store) removeStaged() error {
-	if err := s.files.RemoveAll(filepath.Join(s.dir, StagedDir)); err != nil {
-		return fmt.Errorf("remove a received snapshot: %w", err)
-	}
-	return nil
 }

@@ -48,7 +48,8 @@ var errOutdated = errors.New("replaced by a received snapshot")
 // newer than the recorded index; Open returns the position of the checkpoint. To
 // receive one, it unpacks the stream next to the store and records it as staged
 // before it confirms the snapshot to raft; Restore then installs it. If
-// the member stops in between, the next start completes the installation.
+// the member stops in between, the next start completes the installation. An interrupted
+// transfer can continue; see incoming.
 type Store struct {
 	files   vfs.FS
 	dir     string
@@ -56,6 +57,8 @@ type Store struct {
 	logger  *slog.Logger
 	// OnReceive, unless nil, is called with the time that receiving a snapshot took.
 	OnReceive func(took time.Duration)
+
+	incoming incoming
 
 	mu      sync.Mutex
 	current *snapshotRecord // nil: none taken yet
@@ -106,6 +109,7 @@ func Open(files vfs.FS, dir string, m *machine.Machine, logger *slog.Logger) (*S
 		return nil, fmt.Errorf("create the snapshot directory: %w", err)
 	}
 	s := &Store{files: files, dir: dir, machine: m, logger: logger}
+	s.incoming = incoming{files: files, dir: filepath.Join(dir, StagedDir), logger: logger}
 	names, err := files.List(dir)
 	if err != nil {
 		return nil, fmt.Errorf("list the snapshot directory: %w", err)
@@ -201,13 +205,13 @@ func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("create a checkpoint of the database for another member: %w", err)
 	}
-	stream, size, err := packDirectory(s.files, dir)
+	stream, err := openCheckpoint(s.files, dir)
 	if err != nil {
 		return nil, nil, errors.Join(err, s.files.RemoveAll(dir))
 	}
 	meta := recordAt(position).meta()
-	meta.Size = size
-	return meta, &removeOnClose{stream, s.files, dir}, nil
+	meta.Size = archiveSize(stream.content)
+	return meta, stream, nil
 }
 
 // Index is the recorded snapshot's index, 0 without one.
@@ -259,73 +263,6 @@ func (s *Store) recordLocked(record snapshotRecord) error {
 	return nil
 }
 
-// Sink receives a snapshot, or records one that was taken here.
-type Sink struct {
-	store    *Store
-	record   snapshotRecord
-	unpacker *unpacker
-	began    time.Time // when the first of it was received
-}
-
-// SetApplied records what the state machine had applied when the snapshot was taken here.
-func (k *Sink) SetApplied(index uint64) { k.record.Applied = index }
-
-// ID implements raft.SnapshotSink.
-func (k *Sink) ID() string { return k.record.meta().ID }
-
-// Write implements raft.SnapshotSink.
-func (k *Sink) Write(p []byte) (int, error) {
-	if k.unpacker == nil {
-		staged := filepath.Join(k.store.dir, StagedDir)
-		if err := k.store.files.RemoveAll(staged); err != nil {
-			return 0, err
-		}
-		k.unpacker, k.began = newUnpacker(k.store.files, staged), time.Now()
-	}
-	return k.unpacker.Write(p)
-}
-
-// Close implements raft.SnapshotSink.
-func (k *Sink) Close() error {
-	if k.unpacker != nil {
-		if err := k.unpacker.Close(); err != nil {
-			return fmt.Errorf("unpack the received snapshot: %w", err)
-		}
-		if k.store.OnReceive != nil {
-			k.store.OnReceive(time.Since(k.began))
-		}
-		k.record.Staged = true
-		k.record.Applied = k.record.Index
-	}
-	k.store.mu.Lock()
-	defer k.store.mu.Unlock()
-	// raft takes snapshots beside its main loop, which may have received a
-	// newer one meanwhile.
-	if now := k.store.current; k.unpacker == nil && now != nil && (now.Staged || now.Index > k.record.Index) {
-		return fmt.Errorf("snapshot at index %d: %w at index %d", k.record.Index, errOutdated, now.Index)
-	}
-	return k.store.recordLocked(k.record)
-}
-
-// Cancel implements raft.SnapshotSink.
-func (k *Sink) Cancel() error {
-	if k.unpacker == nil {
-		return nil
-	}
-	k.unpacker.abort()
-	return k.store.removeStaged()
-}
-
 type emptyReader struct{}
 
 func (emptyReader) Read([]byte) (int, error) { return 0, io.EOF }
-
-type removeOnClose struct {
-	io.ReadCloser
-	files vfs.FS
-	dir   string
-}
-
-func (r *removeOnClose) Close() error {
-	return errors.Join(r.ReadCloser.Close(), r.files.RemoveAll(r.dir))
-}

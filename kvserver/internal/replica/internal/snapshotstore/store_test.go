@@ -66,7 +66,7 @@ func TestSenderRemovesItsCheckpoint(t *testing.T) {
 	if err := errors.Join(err, stream.Close()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := os.Stat(stream.(*removeOnClose).dir); err == nil {
+	if _, err := os.Stat(stream.(*checkpoint).dir); err == nil {
 		t.Error("the sender keeps the checkpoint")
 	}
 }
