@@ -16,10 +16,10 @@ func (p *Peers) Traffic(member uint64) (sent, received interface{ Add(bytes floa
 // Failed counts a request that did not get through to a member.
 func (p *Peers) Failed(member uint64) { p.SendFailures.WithLabelValues(ID(member)).Inc() }
 
-// SendingSnapshot counts a snapshot on its way to a member; done is called with
-// what became of it.
-func (p *Peers) SendingSnapshot(member uint64) (done func(error)) {
-	to, began := ID(member), time.Now()
+// SendingSnapshot counts an attempt to send a snapshot to a member; done is called with its result. The duration of a
+// snapshot counts from when its first attempt began.
+func (p *Peers) SendingSnapshot(member uint64, began time.Time) (done func(error)) {
+	to := ID(member)
 	p.SnapshotsBeingSent.WithLabelValues(to).Inc()
 	return func(err error) {
 		p.SnapshotsBeingSent.WithLabelValues(to).Dec()

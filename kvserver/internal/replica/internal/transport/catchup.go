@@ -8,6 +8,8 @@ import (
 // catchUps tracks the members that get a snapshot. They then need the entries that were appended
 // during its transfer, for about as long again.
 type catchUps struct {
+	resumption *Resumption // nil: every attempt begins with a new checkpoint
+
 	mu      sync.Mutex
 	sending int
 	until   time.Time
@@ -29,7 +31,7 @@ func (c *catchUps) begin() (end func(sent bool)) {
 }
 
 // MemberCatchesUp reports whether a member needs the entries after a snapshot that this member sends
-// or has just sent.
+// or has just sent. A transfer that waits for its next attempt counts.
 func (t *Transport) MemberCatchesUp() bool {
 	t.catchUps.mu.Lock()
 	defer t.catchUps.mu.Unlock()

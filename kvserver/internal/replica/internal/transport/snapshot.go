@@ -2,21 +2,40 @@ package transport
 
 import (
 	"cmp"
+	"crypto/rand"
 	"errors"
 	"io"
-	"slices"
-	"sync/atomic"
+	"log/slog"
 	"time"
 
 	"github.com/hashicorp/raft"
 
-	"muster/kvserver/internal/base/progress"
 	"muster/kvserver/internal/metrics"
 	"muster/kvserver/internal/replica/internal/raftconfig"
+	"muster/kvserver/internal/replica/internal/transferpb"
 )
 
+var errRejected = errors.New("the member has rejected the snapshot")
+
+// transfer is a snapshot that is being sent, in one attempt or several.
+type transfer struct {
+	*Transport
+	member uint64
+	server raft.Server
+	whole  *raft.InstallSnapshotRequest
+	data   io.Reader
+	id     string
+	began  time.Time
+	log    *slog.Logger
+
+	offset  int64 // of the latest attempt
+	started bool  // an attempt has had a connection
+}
+
 // InstallSnapshot implements raft.Transport.
-func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+func (t *Transport) InstallSnapshot(
+	id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
+) error {
 	if t.Stalled() {
 		return errStalled
 	}
@@ -24,133 +43,62 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 	if err != nil {
 		return err
 	}
-	t.CloseStreams() // on a new connection the members compare their histories first
-	t.Events.Info("sending a snapshot", "to", metrics.ID(member), "index", args.LastLogIndex, "bytes", args.Size)
-	done, end := t.Metrics.Peers.SendingSnapshot(member), t.catchUps.begin()
-	err = t.NetworkTransport.InstallSnapshot(id, raftconfig.Route(id, target), args, resp, data)
-	done(err)
+	s := &transfer{
+		Transport: t, member: member, server: raft.Server{ID: id, Address: target}, whole: args, data: data,
+		id: rand.Text(), began: time.Now(), log: t.Events.With("to", metrics.ID(member), "index", args.LastLogIndex, "bytes", args.Size),
+	}
+	end := t.catchUps.begin()
+	if err = s.attempt(resp); err != nil {
+		err = s.resume(resp, err)
+	}
 	end(err == nil && resp.Success)
-	if err != nil {
-		// raft would pause longer after each failure, so it gets the error when the member is back.
-		// The checkpoint must not hold disk space until then.
-		if checkpoint, ok := data.(io.Closer); ok {
-			_ = checkpoint.Close()
-		}
-		// Unlike a heartbeat, this gets no answer from a member whose disk hangs.
-		probe := &raft.AppendEntriesRequest{RPCHeader: args.RPCHeader, Term: args.Term, PrevLogEntry: args.LastLogIndex, PrevLogTerm: args.LastLogTerm}
-		for t.awaitResend(args.Term, id, target) {
-			if t.AppendOnce(id, target, probe, &raft.AppendEntriesResponse{}) == nil {
-				break
-			}
+	if err == nil {
+		return nil
+	}
+	// raft would pause longer after each failure, so it gets the error when the member is back.
+	// The checkpoint must not hold disk space until then.
+	if checkpoint, ok := data.(io.Closer); ok {
+		_ = checkpoint.Close()
+	}
+	for t.awaitResend(args.Term, id, target) {
+		if _, err := s.probe(); err == nil {
+			break
 		}
 	}
 	return err
 }
 
-// arrivalCheck is how often a snapshot that is being received is checked.
-const arrivalCheck = 50 * time.Millisecond
-
-var (
-	errLaterTerm = errors.New("a later term has begun")
-	errNoData    = errors.New("the leader has stopped sending")
-	errStopping  = errors.New("raft is stopping")
-)
-
-// arrival is a snapshot that is being received. raft reads it in its main loop, and can neither
-// vote nor stop meanwhile.
-type arrival struct {
-	source   io.Reader
-	term     uint64
-	left     atomic.Int64 // bytes; 0 once raft has answered
-	waiting  atomic.Bool  // for the network, not for the disk
-	outdated atomic.Bool
-}
-
-func (a *arrival) Read(p []byte) (int, error) {
-	a.waiting.Store(true)
-	defer a.waiting.Store(false)
-	n, err := a.source.Read(p)
-	a.left.Add(-int64(n))
-	return n, err
-}
-
-// trackSnapshots sees each message of another member, and returns the message for raft. term is
-// that of this member.
-func (t *Transport) trackSnapshots(rpc raft.RPC, term uint64) raft.RPC {
-	switch request := rpc.Command.(type) {
-	case *raft.AppendEntriesRequest:
-		term = max(term, request.Term)
-	case *raft.RequestVoteRequest:
-		term = max(term, request.Term)
-	case *raft.InstallSnapshotRequest:
-		a := &arrival{source: rpc.Reader, term: request.Term}
-		a.left.Store(request.Size)
-		t.arrivals = append(t.arrivals, a)
-		answers := make(chan raft.RPCResponse, 1)
-		go t.superviseArrival(a, request, answers, rpc.RespChan)
-		rpc.Reader, rpc.RespChan = a, answers
+// attempt sends the data from the offset on.
+func (s *transfer) attempt(resp *raft.InstallSnapshotResponse) error {
+	request, err := (&transferpb.Attempt{Id: s.id, Offset: s.offset, ElapsedNanoseconds: int64(time.Since(s.began))}).Request(*s.whole)
+	if err != nil {
+		return err
 	}
-	t.arrivals = slices.DeleteFunc(t.arrivals, func(a *arrival) bool {
-		a.outdated.Store(a.term < term)
-		return a.term < term || a.left.Load() == 0
-	})
-	return rpc
+	s.CloseStreams() // on a new connection the members compare their histories first
+	s.log.Info("sending a snapshot", "offset", s.offset)
+	done := s.Metrics.Peers.SendingSnapshot(s.member, s.began)
+	*resp = raft.InstallSnapshotResponse{}
+	err = s.NetworkTransport.InstallSnapshot(s.server.ID, raftconfig.Route(s.server.ID, s.server.Address), request, resp, s)
+	if err == nil && resp.Success {
+		done(nil)
+	} else {
+		done(cmp.Or(err, errRejected))
+	}
+	return err
 }
 
-// superviseArrival interrupts a transfer that holds raft up, and reports raft's answer.
-func (t *Transport) superviseArrival(a *arrival, request *raft.InstallSnapshotRequest, answers <-chan raft.RPCResponse, sender chan<- raft.RPCResponse) {
-	defer a.left.Store(0)
-	member, _ := raftconfig.MemberID(raft.ServerID(request.ID)) // raft always sends it
-	from := metrics.ID(member)
-	log := t.Events.With("from", from, "index", request.LastLogIndex, "bytes", request.Size)
-	log.Info("receiving a snapshot")
-	receiving := t.Metrics.Peers.SnapshotsBeingReceived.WithLabelValues(from)
-	receiving.Inc()
-	defer receiving.Dec()
-	meter := progress.New(t.Events.With("from", from), "receiving a snapshot", request.Size)
-	ticker := time.NewTicker(arrivalCheck)
-	defer ticker.Stop()
-	var interrupted error
-	var idle time.Duration
-	for began, before := time.Now(), request.Size; ; {
-		select {
-		case answer := <-answers:
-			if response, ok := answer.Response.(*raft.InstallSnapshotResponse); ok && response.Success {
-				t.Metrics.Peers.SnapshotsReceived.WithLabelValues(from).Inc()
-				t.Metrics.Peers.SnapshotReceiveSeconds.WithLabelValues(from).Observe(time.Since(began).Seconds())
-				log.Info("received a snapshot", "took", time.Since(began))
-			} else {
-				t.Metrics.Peers.SnapshotReceiveFailed.WithLabelValues(from).Inc()
-				log.Warn("a snapshot was not installed; the leader will send another one", "error", cmp.Or(interrupted, answer.Error, errLaterTerm))
-			}
-			sender <- answer
-			return
-		case <-t.closed:
-			return
-		case <-ticker.C:
-		}
-		left := a.left.Load()
-		meter.Add(before - left)
-		if idle += arrivalCheck; left != before || !a.waiting.Load() {
-			idle, before = 0, left
-		}
-		if interrupted = t.reasonToInterrupt(a, idle); interrupted != nil {
-			ticker.Stop()
-			t.Port.Expel(member) // raft does not tell which connection it reads
-		}
-	}
+// Read implements io.Reader for raft's transport, which calls it once it has a connection.
+func (s *transfer) Read(p []byte) (int, error) {
+	s.started = true
+	return s.data.Read(p)
 }
 
-func (t *Transport) reasonToInterrupt(a *arrival, idle time.Duration) error {
-	switch {
-	case a.left.Load() == 0:
-		return nil
-	case a.outdated.Load():
-		return errLaterTerm
-	case t.isOff():
-		return errStopping
-	case idle > max(requestTimeout, t.Election):
-		return errNoData
+// probe asks the member's raft for the last entry of the snapshot. Unlike a heartbeat, that gets no answer from a member
+// whose disk hangs, or which still reads or installs a snapshot.
+func (s *transfer) probe() (*raft.AppendEntriesResponse, error) {
+	request := &raft.AppendEntriesRequest{
+		RPCHeader: s.whole.RPCHeader, Term: s.whole.Term, PrevLogEntry: s.whole.LastLogIndex, PrevLogTerm: s.whole.LastLogTerm,
 	}
-	return nil
+	answer := &raft.AppendEntriesResponse{}
+	return answer, s.AppendOnce(s.server.ID, s.server.Address, request, answer)
 }
