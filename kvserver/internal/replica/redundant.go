@@ -38,7 +38,8 @@ func (r redundant) adapt(rpc raft.RPC, closed <-chan struct{}) raft.RPC {
 // installation, also entries that it has confirmed and that the leader has committed since.
 //
 // The check runs when raft reads the snapshot. That is in raft's main loop, where no
-// entries can arrive between the check and the installation.
+// entries can arrive between the check and the installation, and no other snapshot between
+// Expect and the first write.
 func (r redundant) guardLog(rpc raft.RPC, request *raft.InstallSnapshotRequest, closed <-chan struct{}) raft.RPC {
 	answers := make(chan raft.RPCResponse, 1)
 	go func() {
@@ -51,7 +52,9 @@ func (r redundant) guardLog(rpc raft.RPC, request *raft.InstallSnapshotRequest, 
 		case <-closed:
 		}
 	}()
+	attempt := acceptAttempt(request)
 	reader := &checkedReader{rpc.Reader, func() error {
+		r.snapshots.Expect(attempt)
 		index, term, err := r.lastEntry()
 		// With an entry of the leader's own term, the log equals the leader's up to there. Entries of
 		// earlier terms behind the snapshot are not committed, or the leader would not have sent it.

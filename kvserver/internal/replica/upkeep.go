@@ -38,11 +38,14 @@ func (u *upkeep) interval() time.Duration {
 }
 
 // keepSnapshots takes a snapshot whenever the log has grown enough since the
-// last one.
+// last one, and removes a received one that stays incomplete.
 func (u *upkeep) keepSnapshots(ctx context.Context, speeds func() peerSpeeds) {
 	var bytesAt uint64
 	var absent absentees
 	for range periodic.Every(ctx.Done(), u.interval()) {
+		if err := u.snapshots.ExpirePartial(partialPatience, u.hasRoomToResume); err != nil {
+			u.logger.Warn("cannot remove an incomplete snapshot", "error", err)
+		}
 		recorded := u.snapshots.Index()
 		last := u.currentRaft().LastIndex()
 		entries := last - min(last, recorded)
