@@ -150,6 +150,9 @@ func (l *local) close() error {
 	if l.port != nil {
 		errs = append(errs, l.port.Close())
 	}
+	if l.snapshots != nil {
+		errs = append(errs, l.snapshots.Close())
+	}
 	if l.log != nil {
 		errs = append(errs, l.log.Close())
 	}

@@ -277,6 +277,7 @@ func (r *Replica) wire() {
 		grpc.StaticStreamWindowSize(peerWindow), grpc.StaticConnWindowSize(peerWindow), grpc.ForceServerCodecV2(newForwardCodec()),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: peerPing / 2, PermitWithoutStream: true}))
 	peerpb.RegisterPeerServer(r.server, &peerService{replica: r})
+	r.resumeSnapshots(r.server)
 	for _, register := range r.config.PeerServices {
 		register(r.server)
 	}
