@@ -116,7 +116,7 @@ func (h *handover) abdicate(ctx context.Context) {
 func (h *handover) announce(successor peerSpeed, own bottleneck, err error) {
 	there := time.Duration(successor.GetDelay())
 	if own.reason == slowDistance {
-		there = time.Duration(successor.GetToQuorum())
+		there = time.Duration(successor.GetToQuorum()).Truncate(time.Microsecond)
 	}
 	logger := h.logger.With("to", ID(successor.member), "reason", own.reason, "delay", own.delay, "delay-there", there)
 	if err != nil {

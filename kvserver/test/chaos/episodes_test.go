@@ -246,10 +246,14 @@ func (p epilogue) copyWrongValue(ctx context.Context, members []*cluster.Member)
 	if err := p.put(ctx, m, "later", ""); err != nil {
 		return err
 	}
-	if leader, _ := p.cluster.Leader(); leader != nil && leader != m {
-		if err := p.cluster.MoveLeader(ctx, leader, m); err != nil {
-			return err
+	lead := func() error {
+		if leader, _ := p.cluster.Leader(); leader != nil && leader != m {
+			return p.cluster.MoveLeader(ctx, leader, m)
 		}
+		return nil
+	}
+	if err := lead(); err != nil {
+		return err
 	}
 	for _, entries := range []int{2 * faults.CatchupEntries, faults.SnapshotCount + faults.CatchupEntries} {
 		for range entries {
@@ -258,6 +262,9 @@ func (p epilogue) copyWrongValue(ctx context.Context, members []*cluster.Member)
 			}
 		}
 		<-time.After(comparisons) // the log is cut only as far as the backup has it
+	}
+	if err := lead(); err != nil { // a member that is far from the others has handed over meanwhile
+		return err
 	}
 	for _, each := range away {
 		each.Start()

@@ -36,3 +36,16 @@ func TestIdleLeaderRarelyRepeatsItself(t *testing.T) {
 		}
 	})
 }
+
+// raft's loop would otherwise keep a processor busy for a round trip.
+func TestLeadershipTransferDoesNotSpin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pipeline, began := &quietPipeline{AppendPipeline: &notingPipeline{}, repeat: time.Second}, time.Now()
+		for range 102 {
+			_, _ = pipeline.AppendEntries(&raft.AppendEntriesRequest{PrevLogEntry: 6, LeaderCommitIndex: 5}, nil)
+		}
+		if took := time.Since(began); took != 100*repeatPause {
+			t.Errorf("the repetitions take %v on the simulated clock", took)
+		}
+	})
+}
