@@ -100,6 +100,26 @@ func TestFollowerCommitsBeforeTheLeader(t *testing.T) {
 	c.heal()
 }
 
+func TestLeaderIsConfirmedWhileNoFollowerCanSync(t *testing.T) {
+	t.Parallel()
+	c, disks := startOnSlowDisks(t, hasty)
+	at := c.leader()
+	leader := c.members[at]
+	for _, i := range c.followers(at) {
+		c.put(i, "k", "old")
+	}
+	for _, i := range c.followers(at) {
+		disks[i].Hold()
+		defer disks[i].Release(nil)
+	}
+	c.writeUntil(at, "an early commit", func() bool { return leader.commits.readIndex(leader.Status().Term).index > leader.committed() })
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	if err := leader.Confirm(ctx); err != nil {
+		t.Errorf("no lease can be renewed: %v", err)
+	}
+}
+
 func TestFollowerDoesNotWaitForTheLeadersApply(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)

@@ -20,10 +20,14 @@ func (p *progress) inLongApply() bool {
 	return p.applies.Pending(time.Now()) >= longApply
 }
 
-// Confirm is Linearize, except that it does not wait for a long apply on a working disk. It always
-// proves that a quorum follows the leader, but the state machine may lack the newest writes.
+// Confirm is Linearize, except that it waits neither for a long apply on a working disk, nor as the leader for the disks of
+// the followers. It always proves that a quorum follows the leader, but the state machine may lack the newest writes.
 func (r *Replica) Confirm(ctx context.Context) error {
 	return r.whenReady(ctx, func(ctx context.Context, index readIndex) error {
+		// While no follower can sync, an early commit is never reached, and leases would expire although they are renewed.
+		if r.leadership.current() == r.Member() {
+			index.index = min(index.index, r.committed())
+		}
 		for !r.progress.inLongApply() || r.stalled() {
 			attempt, cancel := context.WithTimeout(ctx, longApply/4)
 			err := r.progress.cover(attempt, index)
