@@ -84,7 +84,9 @@ func (o *options) memberRows() []row {
 				"and no client has requested a compaction in the last 15 minutes. " +
 				"The default is true if the environment has " + compactDefault + "."},
 		{name: "limit-growth", value: boolean{&c.LimitGrowth}, usage: "Shortly before the quota, refuse only the growth of the resource that is filling it."},
-		{name: "hand-over-when-slow", value: boolean{&c.HandOverWhenSlow}, usage: "Give up leadership when this member is much slower than a quorum of the others. The default is true if the environment has " + handOverDefault + "."},
+		{name: "hand-over-when-slow", value: boolean{&c.HandOverWhenSlow},
+			usage: "Give up leadership when this member is much slower than a quorum of the others, or much farther from one. " +
+				"The default is true if the environment has " + handOverDefault + "."},
 		{name: "redirect-when-slow", value: boolean{&c.RedirectWhenSlow}, usage: "Answer the clients through a healthy member while it is much slower than a quorum of the others. The default is true if the environment has " + redirectDefault + "."},
 		{name: "compare-members", value: boolean{&c.CompareMembers},
 			usage: "Compare the keys with those of the other members every minute, and stop if the own ones are wrong."},

@@ -106,7 +106,7 @@ type Config struct {
 	// HastenElection lets a member that has just started take part in an election at
 	// once, instead of after an election timeout.
 	HastenElection bool
-	// HandOverWhenSlow lets a leader that is Slow transfer its leadership.
+	// HandOverWhenSlow lets a leader that is Slow, or far from a quorum, transfer its leadership.
 	HandOverWhenSlow bool
 	// Relays, unless nil, reports whether another member answers the clients of this one. A disk that
 	// hangs does not stop the member meanwhile.
