@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -32,7 +33,10 @@ const (
 	restoreRow    = "restore, until a member serves"
 )
 
-var storeRows = []string{keysRow, streamRow, pagesRow, wholeRow, catchUpRow, resumeRow, compactionRow, snapshotRow, restoreRow}
+var (
+	loadedRows = []string{keysRow, streamRow, pagesRow, wholeRow, catchUpRow, resumeRow, compactionRow, snapshotRow, restoreRow}
+	storeRows  = slices.Concat(loadedRows, updatedRows)
+)
 
 const (
 	storedPods, updatedPods = 20_000, 10_000
@@ -50,6 +54,17 @@ type podStore struct {
 
 // measureStore measures the work whose time follows the amount of data.
 func (o options) measureStore(ctx context.Context, t tools, k kind, results table, pass func() error) (err error) {
+	if o.wants(loadedRows...) {
+		err = o.measureLoaded(ctx, t, k, results, pass)
+	}
+	if err == nil && o.wants(updatedRows...) {
+		err = measureUpdated(ctx, t.dir, k, results, pass)
+	}
+	return err
+}
+
+// measureLoaded begins with Pods that have one version each.
+func (o options) measureLoaded(ctx context.Context, t tools, k kind, results table, pass func() error) (err error) {
 	c, err := startCluster(ctx, t.dir, k, 3)
 	if err != nil {
 		return err

@@ -79,6 +79,8 @@ func (s *Suite) keys() {
 	s.do(func() error { return s.fill(removed) })
 	s.do(func() error { return s.change(removed, func(key string) clientv3.Op { return clientv3.OpDelete(key) }) })
 	s.do(s.compact)
+	key, end := removed.bounds()
+	s.measureFirst(removed.title, "lists", func() error { return s.viaGRPC(rangeKeys, &pb.RangeRequest{Key: key, RangeEnd: end}, nil) })
 	for _, p := range []prefix{removed, small, large} {
 		if p != removed {
 			s.do(func() error { return s.fill(p) })
@@ -87,7 +89,6 @@ func (s *Suite) keys() {
 		s.locks(p)
 		s.maintenance(p.title)
 	}
-	key, end := removed.bounds()
 	empty := &pb.DeleteRangeRequest{Key: key, RangeEnd: end}
 	s.single(removed.title+": delete the prefix", deleteKeys, empty)
 	for _, size := range []int{256, 100_000} {
@@ -174,7 +175,11 @@ func (s *Suite) manyVersions() {
 	s.do(func() error { return each(30_000, func(int) error { return errorOf(s.Client.Put(s.ctx, key, "v")) }) })
 	s.read("a key with 30,000 versions: get", &pb.RangeRequest{Key: []byte(key)})
 	s.do(func() error { return cmp.Or(errorOf(s.Client.Delete(s.ctx, key)), s.compact()) })
-	s.read("a deleted key that had 30,000 versions: get", &pb.RangeRequest{Key: []byte(key)})
+	const title = "a deleted key that had 30,000 versions"
+	get, list := &pb.RangeRequest{Key: []byte(key)}, &pb.RangeRequest{Key: []byte(key), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(key))}
+	s.measureFirst(title, "gets", func() error { return s.viaGRPC(rangeKeys, get, nil) })
+	s.measureFirst(title, "lists of its prefix", func() error { return s.viaGRPC(rangeKeys, list, nil) })
+	s.read(title+": get", get)
 }
 
 // locks uses the prefix as the name of a lock, if it has no keys.

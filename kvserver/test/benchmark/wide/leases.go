@@ -35,6 +35,8 @@ func (s *Suite) leases() {
 		})
 		s.do(revoke)
 		s.measureAfter(title+"revoke all", grant, revoke)
+		list := func() error { return s.viaGRPC(listLeases, &pb.LeaseLeasesRequest{}, nil) }
+		s.measureFirst(fmt.Sprintf("%d leases", n), "lists after all were revoked", list)
 		s.single(title+"list after all were revoked", listLeases, &pb.LeaseLeasesRequest{})
 	}
 }

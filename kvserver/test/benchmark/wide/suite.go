@@ -62,6 +62,18 @@ func (s *Suite) measureAfter(name string, prepare, run func() error) {
 	})
 }
 
+// measureFirst measures the first requests after a change, back to back. The other rows begin after a request and a
+// pause, in which a server can tidy up at no cost.
+func (s *Suite) measureFirst(title, requests string, run func() error) {
+	const count = 200
+	s.measureAfter(fmt.Sprintf("%s: the first %d %s", title, count, requests), func() error { return nil }, func() (err error) {
+		for i := 0; i < count && err == nil; i++ {
+			err = run()
+		}
+		return err
+	})
+}
+
 // method is a unary method, by its names in gRPC and in JSON.
 type method struct{ grpc, json string }
 
