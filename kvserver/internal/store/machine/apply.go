@@ -140,6 +140,7 @@ func (m *Machine) applyStep(g *generation, entries []Entry, wanted func(id uint6
 	if err := g.store.Commit(s.w); err != nil {
 		return nil, fmt.Errorf("apply entries %d to %d: %w", entries[0].Index, s.state.Index, err)
 	}
+	g.leases.apply(s.leases.changes) // before the applied index, for which linearizable reads wait
 	before := m.state.Swap(&s.state)
 	m.receipts.add(before.Index, s.state.Position, s.receipts)
 	switch {

@@ -13,6 +13,7 @@ import (
 // uses it has returned.
 type generation struct {
 	store  *mvcc.Store
+	leases leaseList
 	refs   atomic.Int64
 	onLast func() error  // runs when the store was closed
 	closed chan struct{} // closed when the store is

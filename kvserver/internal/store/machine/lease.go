@@ -50,12 +50,12 @@ func (m *Machine) Leases() Leases { return Leases{m: m} }
 // All returns the leases, by ID. The error is ErrClosed or a failure of the
 // store.
 func (l Leases) All() ([]Lease, error) {
-	var all []Lease
-	err := l.read(func(t leaseTable) (err error) {
-		all, err = t.all()
-		return err
-	})
-	return all, err
+	g, err := l.m.stores.acquire()
+	if err != nil {
+		return nil, err
+	}
+	defer g.release()
+	return g.leases.all(leaseTable{r: g.store.DB()}.all)
 }
 
 // Get returns a lease. The error can be ErrLeaseNotFound.
