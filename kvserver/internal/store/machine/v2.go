@@ -77,6 +77,7 @@ func (v V2) read(fn func(*v2tree.Tree) error) (err error) {
 	if err != nil {
 		return err
 	}
+	tree.NoteRead = g.store.NoteRead
 	return fn(tree)
 }
 

@@ -2,17 +2,20 @@ package machine
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"muster/kvserver/internal/store/v2tree"
 	"muster/kvserver/internal/store/v2tree/v2pb"
+	"muster/kvserver/test/support/wait"
 )
 
 // v2Request makes a request of version 2 on a few paths.
@@ -135,4 +138,32 @@ func TestV2Installed(t *testing.T) {
 	if installs != 1 {
 		t.Errorf("told of %d installs, want 1", installs)
 	}
+}
+
+func TestDeletedV2NodesStopCosting(t *testing.T) {
+	m := openMem(t, vfs.NewMem())
+	defer closeMachine(t, m)
+	var sets []*pb.InternalRaftRequest
+	for i := range 2000 {
+		sets = append(sets, setV2(fmt.Sprint("/1/dir/", i), "v"))
+	}
+	applyNext(t, m, sets...)
+	applyNext(t, m, wrapV2(&v2pb.Request{Method: v2pb.Request_DELETE, Path: []byte("/1/dir"), Recursive: true}), setV2("/1/dir/a", "v"))
+	nodes := []byte(v2tree.Prefix + "node/")
+	wait.NoError(t, "a merge", func() error {
+		if _, err := m.V2().Get("/1/dir", true, time.Time{}); err != nil {
+			return err
+		}
+		it, err := m.stores.generation.store.DB().NewIter(&pebble.IterOptions{LowerBound: nodes, UpperBound: prefixEnd(nodes)})
+		if err != nil {
+			return err
+		}
+		for valid := it.First(); valid; {
+			valid = it.Next()
+		}
+		if steps := it.Stats().ForwardStepCount[pebble.InternalIterCall]; steps > 10 {
+			err = fmt.Errorf("%d steps", steps)
+		}
+		return errors.Join(err, it.Close())
+	})
 }

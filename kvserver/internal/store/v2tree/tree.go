@@ -54,6 +54,8 @@ type Tree struct {
 	head *v2pb.Head
 	// Collect, unless it is nil, receives the memory of each node that Get lists. Its error ends the Get.
 	Collect func(bytes int) error
+	// NoteRead, unless it is nil, receives each iterator with its bounds before it is closed.
+	NoteRead func(it *pebble.Iterator, lower, upper []byte)
 }
 
 // Open returns the tree of a store, or of an indexed batch. The reader must not
@@ -215,6 +217,9 @@ func (t *Tree) scanFrom(from, prefix []byte, fn func(key, value []byte) (bool, e
 		if value, err = it.ValueAndErr(); err == nil {
 			more, err = fn(it.Key(), value)
 		}
+	}
+	if t.NoteRead != nil {
+		t.NoteRead(it, from, prefixEnd(prefix))
 	}
 	if err = errors.Join(err, it.Close()); err != nil {
 		return fmt.Errorf("read %q: %w", prefix, err)
