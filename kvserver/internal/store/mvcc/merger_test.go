@@ -54,6 +54,7 @@ func TestRemovedKeysStopCosting(t *testing.T) {
 			change(t, s, "put a later")
 			change(t, s, fmt.Sprint("compact ", s.Head().Current))
 			purge(t, s, 1000)
+			s.purgedKeys.sorted.Store(nil) // as after a restart
 			if steps := stepsOver(t, s, c.prefix); steps < deadSteps {
 				t.Fatalf("only %d steps before", steps)
 			}

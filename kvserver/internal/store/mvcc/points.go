@@ -16,58 +16,66 @@ const pointIterators = 16
 type points struct {
 	mu   sync.Mutex
 	head *Head // for which the free ones are good
-	free []*pebble.Iterator
+	// clears counts the calls of clear. An iterator that was in use during one still has the files from before it.
+	clears int
+	free   []*pebble.Iterator
+}
+
+// pointIterator is an iterator that a read has taken.
+type pointIterator struct {
+	*pebble.Iterator
+	clears int
 }
 
 // take returns an iterator that shows the store as it was at head or later.
-func (p *points) take(ctx context.Context, reader pebble.Reader, head *Head) (*pebble.Iterator, error) {
-	if it := p.takeFree(head); it != nil {
-		return it, nil
+func (p *points) take(ctx context.Context, reader pebble.Reader, head *Head) (it pointIterator, err error) {
+	if it = p.takeFree(head); it.Iterator == nil {
+		// Later reads use it, too, so it must not end with this one.
+		it.Iterator, err = reader.NewIterWithContext(context.WithoutCancel(ctx), &pebble.IterOptions{UseL6Filters: true})
 	}
-	// Later reads use it, too, so it must not end with this one.
-	return reader.NewIterWithContext(context.WithoutCancel(ctx), &pebble.IterOptions{UseL6Filters: true})
+	return it, err
 }
 
-func (p *points) takeFree(head *Head) *pebble.Iterator {
+func (p *points) takeFree(head *Head) pointIterator {
 	if p == nil {
-		return nil
+		return pointIterator{}
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.head != head || len(p.free) == 0 {
-		return nil
+		return pointIterator{clears: p.clears}
 	}
 	it := p.free[len(p.free)-1]
 	p.free = p.free[:len(p.free)-1]
-	return it
+	return pointIterator{it, p.clears}
 }
 
 // release ends the use of an iterator. It returns err or else the failure of the iterator.
-func (p *points) release(it *pebble.Iterator, head *Head, err error) error {
+func (p *points) release(it pointIterator, head *Head, err error) error {
 	if err == nil && it.Error() == nil && p.keep(it, head) {
 		return nil
 	}
-	return closeIter(it, err)
+	return closeIter(it.Iterator, err)
 }
 
-func (p *points) keep(it *pebble.Iterator, head *Head) bool {
+func (p *points) keep(it pointIterator, head *Head) bool {
 	if p == nil {
 		return false
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.head != head || len(p.free) == pointIterators {
+	if p.head != head || p.clears != it.clears || len(p.free) == pointIterators {
 		return false
 	}
-	p.free = append(p.free, it)
+	p.free = append(p.free, it.Iterator)
 	return true
 }
 
 // reset closes the free iterators. Those that are opened for head are kept from now on, none if it is nil.
 func (p *points) reset(head *Head) { closeAll(p.swap(func() { p.head = head })) }
 
-// clear closes the free iterators.
-func (p *points) clear() { closeAll(p.swap(func() {})) }
+// clear closes the free iterators, and the others when their reads end.
+func (p *points) clear() { closeAll(p.swap(func() { p.clears++ })) }
 
 // swap takes the free iterators away and calls fn, in one step.
 func (p *points) swap(fn func()) []*pebble.Iterator {

@@ -82,3 +82,19 @@ func TestPointReadsAreCurrent(t *testing.T) {
 	}
 	reading.Wait()
 }
+
+// With reads back to back, an iterator is in use when a merge ends. It must not keep the tables from before that.
+func TestIteratorInUseIsNotKeptAfterAMerge(t *testing.T) {
+	s := openStore(t, vfs.NewMem())
+	defer closeStore(t, s)
+	change(t, s, "put a 1")
+	reads := &counting{source: s.db}
+	s.reads = reads
+	must(t, s.present().Visit(t.Context(), []byte("a"), nil, func(Record) (bool, error) { return false, s.Reclaim(t.Context()) }))
+	for range 3 {
+		readNumber(t, s, "a")
+	}
+	if opened := reads.opened.Load(); opened != 2 {
+		t.Errorf("%d iterators were opened, want one before the merge and one after it", opened)
+	}
+}

@@ -134,6 +134,7 @@ func (p *purger) purgeKey(changes []historyRecord) error {
 	if err != nil {
 		return err
 	}
+	removed, deleted := len(p.removed), Revision{}
 	for i, v := range p.found {
 		unreadable := i > 0
 		if v.size == 0 {
@@ -145,10 +146,15 @@ func (p *purger) purgeKey(changes []historyRecord) error {
 			}
 			continue
 		}
+		if v.size == 0 && deleted.Main == 0 {
+			deleted = v.rev
+		}
 		if err := p.remove(key, v.rev, v.size); err != nil {
 			return err
 		}
 	}
+	p.buffer = appendPrefix(p.buffer[:0], key)
+	p.store.purgedKeys.note(p.buffer, len(p.removed)-removed, deleted)
 	return nil
 }
 

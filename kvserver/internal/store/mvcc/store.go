@@ -79,6 +79,8 @@ type Store struct {
 	points points
 	merger merger
 
+	purgedKeys purgedKeys
+
 	compactions      compactions
 	hashed           atomic.Pointer[spans] // of the last hash
 	spanLimits       spanLimits

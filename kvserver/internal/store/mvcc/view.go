@@ -116,20 +116,28 @@ func (v View) walk(ctx context.Context, key, end []byte, rev int64, fn func(vers
 }
 
 func (v View) point(ctx context.Context, key []byte, rev int64, fn func(version) (bool, error)) (err error) {
-	it, err := v.points.take(ctx, v.reader, v.at)
+	taken, err := v.points.take(ctx, v.reader, v.at)
 	if err != nil {
 		return fmt.Errorf("read a key: %w", err)
 	}
-	defer func() { err = v.points.release(it, v.at, err) }()
+	defer func() { err = v.points.release(taken, v.at, err) }()
+	it := taken.Iterator
+	it.ResetStats()
 	seek := appendPrefix(make([]byte, 0, prefixLen(key)+suffixLen), key)
 	seek = appendSuffix(seek, newestAt(rev))
-	if found := (version{it: it, damage: v.damage}); !it.SeekPrefixGE(seek) {
+	if found := (version{it: it, damage: v.damage}); !v.purgedKeys().seek(it, seek, rev) {
 		v.store.NoteRead(it, seek, appendSuffix(slices.Clip(seek[:len(seek)-suffixLen]), Revision{}))
-		it.ResetStats()
 	} else if found.size() > 0 {
 		_, err = fn(v.recent.load(key, found))
 	}
 	return err
+}
+
+func (v View) purgedKeys() *purgedKeys {
+	if v.store == nil {
+		return &purgedKeys{}
+	}
+	return &v.store.purgedKeys
 }
 
 // scanKeys is scan for the keys alone.
@@ -142,7 +150,7 @@ func (v View) scanKeys(ctx context.Context, key, end []byte, rev int64, fn func(
 // matter. It does not read the gaps of the view.
 func (v View) scan(ctx context.Context, key, end []byte, rev int64, fn func(version) (bool, error)) (err error) {
 	lower, upper := bounds(key, end)
-	pieces := piecesBetween(v.gaps(key, end, rev), lower, upper)
+	pieces := v.purgedKeys().cut(piecesBetween(v.gaps(key, end, rev), lower, upper), rev)
 	if len(pieces) == 0 {
 		return nil
 	}
@@ -150,6 +158,7 @@ func (v View) scan(ctx context.Context, key, end []byte, rev int64, fn func(vers
 	if err != nil {
 		return fmt.Errorf("read a range: %w", err)
 	}
+	found := version{it: it, damage: v.damage}
 	defer func() {
 		v.store.NoteRead(it, lower, upper)
 		err = closeIter(it, err)
@@ -158,7 +167,7 @@ func (v View) scan(ctx context.Context, key, end []byte, rev int64, fn func(vers
 		if i > 0 {
 			it.SetBounds(piece.lower, piece.upper)
 		}
-		if more, err := v.scanPiece(ctx, it, rev, fn); err != nil || !more {
+		if more, err := piece.scan(ctx, found, rev, fn); err != nil || !more {
 			return err
 		}
 	}
@@ -166,7 +175,10 @@ func (v View) scan(ctx context.Context, key, end []byte, rev int64, fn func(vers
 }
 
 // piece is a range of version keys.
-type piece struct{ lower, upper []byte }
+type piece struct {
+	lower, upper []byte
+	oneKey       bool // it ends among the versions of its only key, where Pebble allows no NextPrefix
+}
 
 // gaps returns, in their order, the parts of the store that are known to have no key at a revision.
 func (v View) gaps(key, end []byte, rev int64) []gap {
@@ -195,22 +207,22 @@ func piecesBetween(gaps []gap, lower, upper []byte) (pieces []piece) {
 			break
 		}
 		if bytes.Compare(lower, from) < 0 {
-			pieces = append(pieces, piece{lower, from})
+			pieces = append(pieces, piece{lower: lower, upper: from})
 		}
 		if bytes.Compare(lower, to) < 0 {
 			lower = to
 		}
 	}
 	if bytes.Compare(lower, upper) < 0 {
-		pieces = append(pieces, piece{lower, upper})
+		pieces = append(pieces, piece{lower: lower, upper: upper})
 	}
 	return pieces
 }
 
-// scanPiece visits what is between the bounds of the iterator. It reports whether fn wants more.
-func (v View) scanPiece(ctx context.Context, it *pebble.Iterator, rev int64, fn func(version) (bool, error)) (more bool, err error) {
+// scan visits the piece with the iterator of found, which has its bounds. It reports whether fn wants more.
+func (p piece) scan(ctx context.Context, found version, rev int64, fn func(version) (bool, error)) (more bool, err error) {
 	var seek []byte
-	steps := 0
+	it, steps := found.it, 0
 	for valid := it.First(); valid; {
 		if steps++; steps%ctxCheckInterval == 0 && ctx.Err() != nil {
 			return false, fmt.Errorf("read a range: %w", ctx.Err())
@@ -228,12 +240,12 @@ func (v View) scanPiece(ctx context.Context, it *pebble.Iterator, rev int64, fn 
 			valid = it.SeekGE(seek)
 			continue
 		}
-		if found := (version{it: it, damage: v.damage}); found.size() > 0 {
+		if found.size() > 0 {
 			if more, err := fn(found); err != nil || !more {
 				return false, err
 			}
 		}
-		valid = it.NextPrefix()
+		valid = !p.oneKey && it.NextPrefix()
 	}
 	if err := it.Error(); err != nil {
 		return false, fmt.Errorf("read a range: %w", err)

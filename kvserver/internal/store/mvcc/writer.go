@@ -454,7 +454,7 @@ func (w *Writer) seekStored(key []byte) (found version, err error) {
 		}
 	}
 	w.seek = appendPrefix(w.seek[:0], key)
-	if w.before.SeekPrefixGE(w.seek) {
+	if w.store.purgedKeys.seek(w.before, w.seek, w.begin.Current) {
 		return version{it: w.before, damage: &w.store.files.damage}, nil
 	}
 	if err := w.before.Error(); err != nil {
