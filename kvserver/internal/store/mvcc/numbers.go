@@ -97,11 +97,7 @@ func (r *recordReader) stored(versionKey []byte) (numbers []byte, ok bool, err e
 	// The removal of an earlier release's versions leaves deletions without records between them.
 	// Without a limit, the search for each missing record would walk over all of those.
 	r.limit = appendSuffix(append(r.limit[:0], r.seek[:split(r.seek)]...), Revision{})
-	isFound := func(state pebble.IterValidityState) bool {
-		return state == pebble.IterValid && bytes.Equal(r.numbers.Key(), r.seek)
-	}
-	// In a list, the next record is usually the right one, and a step costs less than a seek.
-	ok = r.numbers.Valid() && isFound(r.numbers.NextWithLimit(r.limit)) || isFound(r.numbers.SeekGEWithLimit(r.seek, r.limit))
+	ok = r.stepTo() || r.numbers.SeekGEWithLimit(r.seek, r.limit) == pebble.IterValid && bytes.Equal(r.numbers.Key(), r.seek)
 	if err = r.numbers.Error(); ok {
 		numbers, err = r.numbers.ValueAndErr()
 	}
@@ -109,6 +105,24 @@ func (r *recordReader) stored(versionKey []byte) (numbers []byte, ok bool, err e
 		return nil, false, fmt.Errorf("read the numbers of a version: %w", err)
 	}
 	return numbers, ok, nil
+}
+
+// stepTo reports whether a few steps have led to the record that is sought. In a list, only the old versions of
+// the previous key lie in between.
+func (r *recordReader) stepTo() bool {
+	const mostSteps = 4 // take about as long as a seek
+	if !r.numbers.Valid() {
+		return false
+	}
+	for range mostSteps {
+		if r.numbers.NextWithLimit(r.limit) != pebble.IterValid {
+			return false
+		}
+		if order := bytes.Compare(r.numbers.Key(), r.seek); order >= 0 {
+			return order == 0
+		}
+	}
+	return false
 }
 
 // check returns ErrDamaged if the stored numbers of a version are not those of its record.

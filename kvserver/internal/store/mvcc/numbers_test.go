@@ -190,3 +190,24 @@ func TestVerificationFindsWrongNumbers(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// A quarter of the keys have an old version.
+func TestListOfUpdatedKeysDoesNotSeek(t *testing.T) {
+	const keys = 400
+	s := openStore(t, vfs.NewMem())
+	defer closeStore(t, s)
+	for _, step := range []int{1, 4} {
+		for i := 0; i < keys; i += step {
+			change(t, s, fmt.Sprintf("put k%04d %s", i, strings.Repeat("v", blobValue)))
+		}
+	}
+	records := recordReader{ctx: t.Context(), reader: s.db, keysOnly: true}
+	err := s.present().scan(t.Context(), lowestKey, noUpperEnd, s.Head().Current, func(found version) (bool, error) {
+		_, err := records.of(found)
+		return true, err
+	})
+	seeks := records.numbers.Stats().ForwardSeekCount[pebble.InterfaceCall]
+	if must(t, records.close(err)); seeks > 1 {
+		t.Errorf("%d seeks for the numbers of %d keys", seeks, keys)
+	}
+}
