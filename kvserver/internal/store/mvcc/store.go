@@ -80,6 +80,7 @@ type Store struct {
 	merger merger
 
 	purgedKeys purgedKeys
+	listValues listValues
 
 	compactions      compactions
 	hashed           atomic.Pointer[spans] // of the last hash
@@ -132,6 +133,7 @@ func Open(dir string, opts Options) (*Store, error) {
 		tally:  tally{db: db, split: tallySplit, merge: tallyMerge},
 		slack:  reclaimSlack,
 
+		listValues:  listValues{most: cache.most / 2},
 		sumUpkeep:   sumUpkeep{turn: make(chan struct{}, 1), lost: map[Revision]int{}},
 		spanLimits:  spanLimits{spanRecords, refreshedSpans},
 		readOnly:    opts.ReadOnly,
@@ -349,6 +351,7 @@ func (s *Store) Close() error {
 		return fmt.Errorf("close the database: %w", ErrDamaged)
 	}
 	s.points.reset(nil)
+	s.listValues.close()
 	if err := s.files.close(s.db); err != nil {
 		return fmt.Errorf("close the database: %w", err)
 	}

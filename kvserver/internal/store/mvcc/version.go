@@ -9,10 +9,11 @@ import (
 // version is one stored version of a key, valid until its iterator moves. A large value is in a
 // blob file, and is read only by raw.
 type version struct {
-	it     *pebble.Iterator // nil if the record is in memory
-	record []byte
-	name   string // the key, in a kept list
-	damage *damage
+	it      *pebble.Iterator // nil if the record is in memory
+	record  []byte
+	name    string // the key, in a kept list
+	damage  *damage
+	buffers *scanBuffers // nil outside a scan
 }
 
 // key returns the key of the user. It is for the versions of a range.
@@ -38,6 +39,7 @@ func (v version) raw() ([]byte, error) {
 	if v.it == nil {
 		return v.record, nil
 	}
+	v.buffers.attach(v.it)
 	raw, err := v.it.ValueAndErr()
 	if pebble.IsCorruptionError(err) {
 		return nil, v.damage.report(err)

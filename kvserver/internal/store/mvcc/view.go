@@ -159,9 +159,13 @@ func (v View) scan(ctx context.Context, key, end []byte, rev int64, fn func(vers
 		return fmt.Errorf("read a range: %w", err)
 	}
 	found := version{it: it, damage: v.damage}
+	if v.store != nil {
+		found.buffers = &scanBuffers{values: &v.store.listValues}
+	}
 	defer func() {
 		v.store.NoteRead(it, lower, upper)
 		err = closeIter(it, err)
+		found.buffers.release()
 	}()
 	for i, piece := range pieces {
 		if i > 0 {
