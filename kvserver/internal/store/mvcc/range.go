@@ -77,7 +77,14 @@ func (v View) rangeInto(ctx context.Context, r *pb.RangeRequest, encoded Fields)
 func (v View) collect(ctx context.Context, rev int64, answer *rangeAnswer) (counted, error) {
 	r := answer.request
 	count, take, mayAsk := counted{start: r.Key, end: r.RangeEnd, rev: rev}, takeLimit(r), v.store != nil
-	err := v.walk(ctx, r.Key, r.RangeEnd, rev, func(found version) (bool, error) {
+	from := r.Key
+	if v.mayHalve(answer) {
+		rest, done, err := v.collectInHalves(ctx, rev, answer)
+		if from, count.count = rest, answer.taken; err != nil || done {
+			return count, err
+		}
+	}
+	err := v.walk(ctx, from, r.RangeEnd, rev, func(found version) (bool, error) {
 		count.count++
 		if !r.CountOnly && answer.taken < take {
 			return true, answer.add(found)
@@ -134,17 +141,15 @@ type rangeAnswer struct {
 func (a *rangeAnswer) add(found version) error {
 	r := a.request
 	if a.encoded != nil {
-		if a.taken++; r.Limit > 0 && a.taken > r.Limit { // it only shows that there are more
+		if r.Limit > 0 && a.taken >= r.Limit { // it only shows that there are more
+			a.taken++
 			return nil
 		}
 		raw, err := a.records.of(found)
-		if err == nil {
-			err = a.meter.Collect(len(raw))
+		if err != nil {
+			return err
 		}
-		if err == nil {
-			a.encoded.Add(fieldKvs, raw)
-		}
-		return err
+		return a.addEncoded(raw)
 	}
 	whole := r.SortTarget == pb.RangeRequest_VALUE || !r.KeysOnly && !readsValuesLast(r)
 	record, err := a.records.decode(found, whole && !hasFilters(r))
@@ -167,6 +172,15 @@ func (a *rangeAnswer) add(found version) error {
 	}
 	record.copyTo(&a.unused[0])
 	a.kvs, a.unused = append(a.kvs, &a.unused[0]), a.unused[1:]
+	a.taken++
+	return nil
+}
+
+func (a *rangeAnswer) addEncoded(raw []byte) error {
+	if err := a.meter.Collect(len(raw)); err != nil {
+		return err
+	}
+	a.encoded.Add(fieldKvs, raw)
 	a.taken++
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -81,6 +82,7 @@ type Store struct {
 
 	purgedKeys purgedKeys
 	listValues listValues
+	halving    sync.Mutex // held by the list that has a second processor
 
 	compactions      compactions
 	hashed           atomic.Pointer[spans] // of the last hash
