@@ -141,7 +141,7 @@ func run(ctx context.Context, o options) error {
 		return err
 	}
 	results, growth := table{new([]*row), references}, table{new([]*row), references}
-	everything := table{new([]*row), references}
+	everything, zones := table{new([]*row), references}, table{new([]*row), references}
 	wideStep := func(name string, version2 bool) step {
 		return step{name, func(k kind, pass func() error) error {
 			return o.measureWide(ctx, tools.dir, k, version2, everything, pass)
@@ -176,7 +176,7 @@ func run(ctx context.Context, o options) error {
 		"wide":           {wideStep("every request", false), wideStep("every request of version 2", true)},
 		"compaction":     {{"a large compaction", with(3, o.measureCompaction)}},
 		"sick":           sickSteps(ctx, tools.dir, o.sick, results),
-		"zones":          o.zoneSteps(ctx, tools.dir, results),
+		"zones":          o.zoneSteps(ctx, tools.dir, zones),
 		"rewrites":       {rewritten, rewritten},
 		"deletions":      {{"deleted keys", with(1, measureDeletions)}},
 		"apiserver":      {{fmt.Sprintf("Kubernetes, Pods compress to %.0f%%", 100*kubeload.CompressedShare()), with(3, o.measureKubernetes)}},
@@ -243,7 +243,7 @@ func run(ctx context.Context, o options) error {
 			return err
 		}
 	}
-	if len(*results.rows)+len(*growth.rows)+len(*everything.rows) == 0 {
+	if len(*results.rows)+len(*growth.rows)+len(*everything.rows)+len(*zones.rows) == 0 {
 		return fmt.Errorf("-rows %q and -only %q select nothing; docs/performance.md has the names of the rows", o.rows, o.only)
 	}
 	everything.sortWorstFirst()
@@ -251,7 +251,11 @@ func run(ctx context.Context, o options) error {
 		table
 		inPage string
 		write  func(io.Writer) error
-	}{{results, "table", results.besideEtcd().print}, {everything, "summary", everything.printSummary}} {
+	}{
+		{results, "table", results.besideEtcd().print},
+		{zones, "table of zones", zones.printZones},
+		{everything, "summary", everything.printSummary},
+	} {
 		if len(*t.rows) == 0 {
 			continue
 		}

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -80,6 +82,27 @@ func zoneRows() (rows []string) {
 		rows = append(rows, s.rows(loadedZoneRows, idleZoneRows)...)
 	}
 	return rows
+}
+
+// printZones writes the ratios to etcd, with a line for each setting.
+func (t table) printZones(w io.Writer) error {
+	quantities := slices.Concat(loadedZoneRows, idleZoneRows)
+	lines := [][]string{{"cluster"}, {"---"}}
+	for _, quantity := range quantities {
+		lines[0], lines[1] = append(lines[0], strings.TrimSuffix(quantity, ", p50")), append(lines[1], "---:")
+	}
+	for _, s := range zoneSettings {
+		line := []string{strings.TrimPrefix(s.String(), "zones, ")}
+		for _, name := range s.rows(quantities) {
+			cell := "-"
+			if i := slices.IndexFunc(*t.rows, func(r *row) bool { return r.name == name }); i >= 0 {
+				cell, _, _ = strings.Cut((*t.rows)[i].comparison("etcd"), " ")
+			}
+			line = append(line, cell)
+		}
+		lines = append(lines, line)
+	}
+	return printLines(w, lines)
 }
 
 // zoneSteps has a step for each setting that a selected row needs. It is never nil, which would be an unknown part.
