@@ -31,6 +31,9 @@ const maxPeerMessage = 64 << 20
 // message.
 const peerWindow = 4 << 20
 
+// peerWorkers answer the other members, so that a request need not grow the stack of a new goroutine. Further ones get that.
+const peerWorkers = 8
+
 // peerPing is how often an idle connection between members is probed.
 const peerPing = 10 * time.Second
 

@@ -275,6 +275,7 @@ func (r *Replica) wire() {
 	r.elector = &elector{r.engine, r.peers}
 	r.server = grpc.NewServer(grpc.MaxRecvMsgSize(maxPeerMessage), grpc.MaxSendMsgSize(maxPeerMessage),
 		grpc.StaticStreamWindowSize(peerWindow), grpc.StaticConnWindowSize(peerWindow), grpc.ForceServerCodecV2(newForwardCodec()),
+		grpc.NumStreamWorkers(peerWorkers),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: peerPing / 2, PermitWithoutStream: true}))
 	peerpb.RegisterPeerServer(r.server, &peerService{replica: r})
 	r.resumeSnapshots(r.server)
