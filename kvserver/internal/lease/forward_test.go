@@ -78,12 +78,12 @@ func TestFollowersQuorumReplacesTheLeadersRound(t *testing.T) {
 		request *leasepb.LeaseRequest
 		renewed bool
 	}{
-		"a follower with a quorum":             {&leasepb.LeaseRequest{Id: known, Term: term, Voters: voters}, true},
-		"a follower without one":               {&leasepb.LeaseRequest{Id: known}, false},
-		"a quorum of other voters":             {&leasepb.LeaseRequest{Id: known, Term: term, Voters: voters[1:]}, false},
-		"a quorum in another term":             {&leasepb.LeaseRequest{Id: known, Term: term + 1, Voters: voters}, false},
-		"a follower may have revoked it":       {&leasepb.LeaseRequest{Id: revoking, Term: term, Voters: voters}, false},
-		"a follower may have granted it first": {&leasepb.LeaseRequest{Id: unknown, Term: term, Voters: voters}, false},
+		"a follower with a quorum":       {&leasepb.LeaseRequest{Id: known, Term: term, Voters: voters}, true},
+		"a follower without one":         {&leasepb.LeaseRequest{Id: known}, false},
+		"a quorum of other voters":       {&leasepb.LeaseRequest{Id: known, Term: term, Voters: voters[1:]}, false},
+		"a quorum in another term":       {&leasepb.LeaseRequest{Id: known, Term: term + 1, Voters: voters}, false},
+		"a follower may have revoked it": {&leasepb.LeaseRequest{Id: revoking, Term: term, Voters: voters}, false},
+		"a follower may have granted it": {&leasepb.LeaseRequest{Id: unknown, Term: term, Voters: voters}, false},
 	} {
 		response, err := service.Renew(t.Context(), test.request)
 		if err != nil || response.GetNotLeader() == test.renewed || response.GetNotFound() {

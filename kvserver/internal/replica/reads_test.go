@@ -218,7 +218,9 @@ func TestReadIndexWaitsForTheTermsFirstEntry(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	own := c.members[0].reader
-	reader := &reader{self: own.self, raft: own.raft, peers: own.peers, voters: own.voters, commits: own.commits, leadership: newLeadership(own.self)}
+	reader := &reader{
+		self: own.self, raft: own.raft, peers: own.peers, voters: own.voters, commits: own.commits, leadership: newLeadership(own.self),
+	}
 	if _, err := confirmedIndex(context.Background(), reader); !errors.Is(err, errNotLeader) {
 		t.Errorf("before the term's first entry: %v, want errNotLeader", err)
 	}

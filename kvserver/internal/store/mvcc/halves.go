@@ -61,7 +61,7 @@ func (v View) collectHalves(ctx context.Context, rev int64, answer *rangeAnswer,
 	err := v.walk(ctx, start, second.Key, rev, func(found version) (bool, error) { return true, answer.add(found) })
 	if err != nil {
 		cancel()
-		<-read // the store may be closed after this read
+		<-read //nolint:errcheck // it was cancelled, and the store may be closed after this read
 		return nil, err
 	}
 	if err := <-read; err != nil {

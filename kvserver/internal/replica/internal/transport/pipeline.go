@@ -20,7 +20,9 @@ type heldPipeline struct {
 	closing sync.Once
 }
 
-func holdPipeline(pipeline raft.AppendPipeline, admit func(*raft.AppendEntriesRequest) error, release func(raft.AppendFuture) error) *heldPipeline {
+func holdPipeline(
+	pipeline raft.AppendPipeline, admit func(*raft.AppendEntriesRequest) error, release func(raft.AppendFuture) error,
+) *heldPipeline {
 	p := &heldPipeline{
 		AppendPipeline: pipeline, admit: admit, release: release,
 		ready: make(chan raft.AppendFuture), closed: make(chan struct{}),

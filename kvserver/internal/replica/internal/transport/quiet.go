@@ -28,7 +28,7 @@ func (p *quietPipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raf
 	repeats := args.PrevLogEntry == p.told.previous && args.LeaderCommitIndex == p.told.commit
 	if repeats && time.Since(p.toldAt) < p.repeat {
 		// A leadership transfer repeats the message without a pause, until the successor has confirmed the last entry.
-		time.Sleep(repeatPause - time.Since(p.skippedAt))
+		<-time.After(repeatPause - time.Since(p.skippedAt))
 		p.skippedAt = time.Now()
 		return nil, nil
 	}

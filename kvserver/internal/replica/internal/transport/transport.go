@@ -283,7 +283,9 @@ func (t *Transport) awaitResend(term uint64, id raft.ServerID, target raft.Serve
 }
 
 // AppendOnce is AppendEntries for a message that is useful now or not at all.
-func (t *Transport) AppendOnce(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t *Transport) AppendOnce(
+	id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
 	if t.Stalled() {
 		if len(args.Entries) == 0 {
 			t.Metrics.HeartbeatFailures.Inc()
