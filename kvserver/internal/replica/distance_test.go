@@ -125,9 +125,19 @@ func TestFarLeaderHandsOverOnce(t *testing.T) {
 		return handedOver() || c.members[c.leader()].MoveLeader(ctx, c.members[far].Member()) == nil
 	})
 	wait.Eventually(t, "a near leader", func() bool { return handedOver() && c.leader() != far })
-	if !c.members[c.leader()].handover.leadsAsNearest() {
-		t.Error("the successor would hand over again if its own traffic lengthened its round trips")
+	successor := c.leader()
+	c.moveAway(successor, 60*ms) // as its own traffic would on a narrow link
+	chosen := c.members[successor]
+	wait.Eventually(t, "the time after which a near leader is free to go", func() bool {
+		return time.Since(chosen.Status().LeaderSince) > (farTimeouts+1)*chosen.config.ElectionTimeout
+	})
+	if !chosen.handover.leadsAsNearest() {
+		t.Error("a successor that is far as soon as it leads would hand over again")
 	}
+	c.moveAway(far, 60*ms)
+	wait.Eventually(t, "a near successor to be free to follow a later change of the routes", func() bool {
+		return !chosen.handover.leadsAsNearest()
+	})
 	if told := c.members[far].handover.advertisedRoundTrip(); told != 0 {
 		t.Errorf("the member that has handed over is a candidate, with %v", told)
 	}

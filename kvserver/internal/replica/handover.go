@@ -24,6 +24,8 @@ type handover struct {
 	last time.Time
 	// nearest is where this member leads because its predecessor was far from a quorum.
 	nearest leadershipPeriod
+	// nearBelow is the round trip to a quorum below which it is still as near as it was then.
+	nearBelow time.Duration
 }
 
 const (

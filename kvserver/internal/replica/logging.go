@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"log/slog"
 
@@ -31,5 +32,11 @@ func (s slogSink) Accept(name string, level hclog.Level, message string, args ..
 	case level >= hclog.Warn && message != behindMessage:
 		to = slog.LevelInfo
 	}
-	s.logger.Log(context.Background(), to, message, append([]any{"from", name}, args...)...)
+	args = append([]any{"from", name}, args...)
+	for i, arg := range args {
+		if format, ok := arg.(hclog.Format); ok && len(format) > 0 {
+			args[i] = fmt.Sprintf(fmt.Sprint(format[0]), format[1:]...)
+		}
+	}
+	s.logger.Log(context.Background(), to, message, args...)
 }

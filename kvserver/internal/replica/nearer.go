@@ -36,7 +36,7 @@ func (h *handover) nearerVoter() peerSpeed {
 	own := h.roundTrips.toQuorum()
 	nearest := nearestOf(h.survey.speeds(), own)
 	// A new leader would send a snapshot from its beginning, and the transfer can itself lengthen the round trips.
-	if !nearest.tells() || h.leadership.current() != h.Member() || h.transport.MemberCatchesUp() || h.leadsAsNearest() {
+	if h.leadership.current() != h.Member() || h.leadsAsNearest() || !nearest.tells() || h.transport.MemberCatchesUp() {
 		h.farSince = time.Time{}
 		return peerSpeed{}
 	}
@@ -70,21 +70,33 @@ func (h *handover) chosenAsNearer(term uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.nearest = leadershipPeriod{term + 1, h.machine.Membership().Index()}
+	h.nearBelow = max(farFromQuorum, 2*h.roundTrips.toQuorum())
 }
 
 // leadsAsNearest ends a series of transfers after the first one. On a narrow link the traffic of a leader lengthens its
-// own round trips, so every leader would find another member nearer.
+// own round trips, so every leader would find another member nearer. One that has stayed near as the leader is no such
+// case, and can hand over when its route changes.
 func (h *handover) leadsAsNearest() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.nearest == leadershipPeriod{h.currentRaft().CurrentTerm(), h.machine.Membership().Index()}
+	if h.nearest != (leadershipPeriod{h.currentRaft().CurrentTerm(), h.machine.Membership().Index()}) {
+		return false
+	}
+	_, since := h.leadership.currentSince()
+	latest, answered := h.survey.speeds().toQuorum(func(p peerSpeed) time.Duration { return p.roundTrip })
+	if answered && latest < h.nearBelow && time.Since(since) >= farTimeouts*h.config.ElectionTimeout {
+		h.nearest = leadershipPeriod{}
+		return false
+	}
+	return true
 }
 
 // advertisedRoundTrip is this member's round trip to a quorum, or 0 if it is not to become the leader because of that.
 // A member that is slow only while it leads would otherwise get back each leadership that it hands over.
 func (h *handover) advertisedRoundTrip() time.Duration {
-	if h.sinceLast() < longestHandoverPause || !h.survey.speeds().hasQuorum() {
+	shortest, answered := h.survey.speeds().toQuorum(func(p peerSpeed) time.Duration { return h.roundTrips.to(p.member) })
+	if !answered || h.sinceLast() < longestHandoverPause {
 		return 0
 	}
-	return max(h.roundTrips.toQuorum(), 1)
+	return max(shortest, 1)
 }

@@ -119,13 +119,17 @@ func (s peerSpeeds) quorumSync(own ...time.Duration) time.Duration {
 	return syncs[min(s.quorum, len(syncs)-1)]
 }
 
-// hasQuorum reports whether this member and those that have answered are a quorum.
-func (s peerSpeeds) hasQuorum() bool {
-	answered := 1
+// toQuorum returns the round trip to the nearest quorum of this member and those that have answered, if they are one.
+func (s peerSpeeds) toQuorum(roundTrip func(peerSpeed) time.Duration) (time.Duration, bool) {
+	roundTrips := []time.Duration{0}
 	for _, peer := range s.peers {
 		if peer.TermResponse != nil {
-			answered++
+			roundTrips = append(roundTrips, roundTrip(peer))
 		}
 	}
-	return s.quorum > 0 && answered >= s.quorum
+	if s.quorum == 0 || len(roundTrips) < s.quorum {
+		return 0, false
+	}
+	slices.Sort(roundTrips)
+	return roundTrips[s.quorum-1], true
 }

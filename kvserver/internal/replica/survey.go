@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -71,16 +70,13 @@ func (s *survey) bottleneck(estimate func(*timing.Operations, time.Time) time.Du
 
 // measureDistance finds the round trip to the nearest quorum of the voters that have answered.
 func (s *survey) measureDistance(speeds peerSpeeds) {
-	roundTrips := []time.Duration{0} // to this member
 	for _, peer := range speeds.peers {
 		if peer.TermResponse != nil {
 			s.roundTrips.observe(peer.member, peer.roundTrip)
-			roundTrips = append(roundTrips, s.roundTrips.to(peer.member))
 		}
 	}
-	slices.Sort(roundTrips)
-	if speeds.hasQuorum() {
-		s.roundTrips.quorum.Store(int64(roundTrips[speeds.quorum-1]))
+	if shortest, ok := speeds.toQuorum(func(p peerSpeed) time.Duration { return s.roundTrips.to(p.member) }); ok {
+		s.roundTrips.quorum.Store(int64(shortest))
 	}
 }
 

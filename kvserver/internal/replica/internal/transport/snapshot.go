@@ -51,7 +51,10 @@ func (t *Transport) InstallSnapshot(
 	if err = s.attempt(resp); err != nil {
 		err = s.resume(resp, err)
 	}
-	end(err == nil && resp.Success)
+	sent := err == nil && resp.Success
+	if end(sent); sent {
+		s.log.Info("sent a snapshot", "took", time.Since(s.began))
+	}
 	if err == nil {
 		return nil
 	}
