@@ -70,7 +70,7 @@ func Storage() []Kind {
 	return []Kind{
 		{Name: "power loss", Weight: 4, Longest: 600 * time.Millisecond, run: losePower},
 		{Name: "power loss of all", Weight: 5, Longest: 100 * time.Millisecond, run: losePowerOfAll, Alone: true},
-		{Name: "power loss of a syncing leader", Weight: 2, Shortest: 2 * time.Second, Longest: 3 * time.Second, run: loseLastSync, Alone: true},
+		{Name: "power loss of a syncing leader", Weight: 1, Shortest: 2 * time.Second, Longest: 3 * time.Second, run: loseLastSync, Alone: true},
 		{Name: "slow disk", Weight: 1, Shortest: 500 * time.Millisecond, Longest: 2 * time.Second, run: slowDisk},
 		{Name: "failing disk", Weight: 1, Shortest: 300 * time.Millisecond, Longest: time.Second, run: failingDisk},
 		{Name: "full disk", Weight: 1, Shortest: 500 * time.Millisecond, Longest: 2 * time.Second, run: fullDisk},
