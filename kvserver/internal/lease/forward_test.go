@@ -54,7 +54,10 @@ func TestRenewalThatKeepsTheCheckpointGoesToTheNextLeader(t *testing.T) {
 	w.term = 1
 	k := w.keeper(t)
 	w.store(machine.Lease{ID: 1, TTL: 1000, Remaining: 10})
-	for _, leader := range []deposed{{world: w, err: replica.ErrNotLeading}, {world: w, outcome: replica.Outcome{Err: replica.ErrLeaderLost}}} {
+	for _, leader := range []deposed{
+		{world: w, err: replica.ErrNotLeading},
+		{world: w, outcome: replica.Outcome{Err: replica.ErrLeaderLost}},
+	} {
 		k.config.Replica = leader
 		if _, err := k.renewHere(t.Context(), 1, replica.Quorum{}); !errors.Is(err, ErrNotLeader) {
 			t.Errorf("%v, want ErrNotLeader", err)
