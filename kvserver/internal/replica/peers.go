@@ -31,7 +31,7 @@ const maxPeerMessage = 64 << 20
 // message.
 const peerWindow = 4 << 20
 
-// peerWorkers answer the other members, so that a request need not grow the stack of a new goroutine. Further ones get that.
+// peerWorkers answer the other members without growing a new stack. While all are busy, gRPC starts a goroutine for a request.
 const peerWorkers = 8
 
 // peerPing is how often an idle connection between members is probed.

@@ -24,8 +24,8 @@ const (
 	longestRest = 5 * time.Millisecond
 )
 
-// readIndex covers every write that was acknowledged before a read began. Its entry need not be committed yet. It is lost,
-// and nobody has acknowledged it, if an entry of a term after term is applied first.
+// readIndex covers every write that was acknowledged before a read began. Its entry need not be committed yet. If a later
+// term begins below index, that entry was lost with the leader of term, and nobody has acknowledged it.
 type readIndex struct{ index, term uint64 }
 
 // readRequest is one caller, or one other member, waiting for a read index.

@@ -39,7 +39,7 @@ func (l *leaseList) unsorted(load func() ([]Lease, error)) ([]Lease, error) {
 	return all, nil
 }
 
-// apply takes the changes of a step after its commit. If the first list came in between, repeating them does no harm.
+// apply takes the changes of a step after its commit. If the first list came in between, repeating them is idempotent.
 func (l *leaseList) apply(changes []LeaseChange) {
 	if len(changes) == 0 { // other steps do not wait for a list
 		return

@@ -45,7 +45,7 @@ func (p *purgedKeys) all() []purgedKey {
 	return nil
 }
 
-// note is told how many versions of a key are removed, and the newest tombstone among them or else zero. A key that still exists is
+// note records how many versions of a key are removed, and the newest tombstone among them or else zero. A key that still exists is
 // remembered, too, because a later removal may find little more than its tombstone.
 func (p *purgedKeys) note(prefix []byte, versions int, deleted Revision) {
 	if versions < manyVersions && deleted.Main == 0 {

@@ -180,7 +180,7 @@ func TestAnotherTransferReplacesAPartialOne(t *testing.T) {
 		withReceiver(t, func(t *testing.T, r *receiver) {
 			r.interrupt("one", 0, 700)
 			if offset, _ := r.Received(next); offset != 0 {
-				t.Errorf("another transfer is told to continue at %d", offset)
+				t.Errorf("another transfer gets the offset %d", offset)
 			}
 			leftover := r.files.PathJoin(r.incoming.dir, "of-the-first")
 			if err := errors.Join(disk.WriteStream(r.files, leftover, strings.NewReader("x")), r.finish(next, 0)); err != nil {
@@ -249,7 +249,7 @@ func TestPartialSnapshotIsRemoved(t *testing.T) {
 			r.full.On()
 			r.interrupt("one", 700, 701)
 			if offset, _ := r.Received("one"); offset != 0 {
-				r.t.Errorf("the transfer is told to continue at %d", offset)
+				r.t.Errorf("the transfer gets the offset %d", offset)
 			}
 			return r.ExpirePartial(time.Minute, room)
 		},

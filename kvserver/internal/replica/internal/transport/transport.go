@@ -46,7 +46,7 @@ var errStalled = errors.New("this member does not act as leader because its disk
 //   - This member can send messages to its own raft; see Inbox.
 //   - A snapshot or entries that arrive late or twice do no harm; see Config.Adapt.
 //   - A snapshot that holds raft up is interrupted; see arrival.
-//   - A follower is told of a commit at once; see commitPipeline.
+//   - A follower receives each new commit index at once; see commitPipeline.
 //   - A commit does not wait for the sync of the entries that come with it; see commitAhead.
 //   - A leader cannot overwrite applied entries; see Config.Screen.
 //   - A leader's heartbeat is answered here when raft cannot answer it because it
