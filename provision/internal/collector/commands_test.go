@@ -1,0 +1,68 @@
+package collector
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"muster/provision/internal/diagnosis"
+)
+
+// The golden file has what status, doctor and plan conclude beside the findings, which findings.golden has.
+func TestCommandsForRecordedAccidents(t *testing.T) {
+	const file = "testdata/commands.golden"
+	var got strings.Builder
+	for i, line := range linesOf(t, accidentsFile) {
+		r := decode(t, line).Evidence.Result()
+		fmt.Fprintf(&got, "%d:\n%s%s%s", i+1, statusOf(r), doctorOf(r), planOf(r))
+	}
+	if *update {
+		writeFile(t, file, got.String())
+	}
+	if got.String() != strings.Join(linesOf(t, file), "") {
+		t.Errorf("the conclusions differ from %s; run with -update and read the diff", file)
+	}
+}
+
+func statusOf(r *Result) string {
+	text := fmt.Sprintf("  status: %+v\n", diagnosis.VerdictOf("drill", r.Observation, r.Findings))
+	for _, h := range r.Hosts {
+		if trouble := diagnosis.TroubleOf(h, r.Findings); trouble != "" {
+			text += fmt.Sprintf("  status: %s: %s\n", h.Name, trouble)
+		}
+	}
+	return text
+}
+
+func doctorOf(r *Result) string {
+	var problems, warnings []diagnosis.Code
+	for _, f := range r.Findings {
+		switch {
+		case f.Code.Has(diagnosis.NotForDoctor):
+		case f.Warning && f.Code.Has(diagnosis.Ignorable|diagnosis.PassesDoctor):
+			warnings = append(warnings, f.Code)
+		default:
+			problems = append(problems, f.Code)
+		}
+	}
+	return fmt.Sprintf("  doctor: problems %v, warnings %v\n", problems, warnings)
+}
+
+func planOf(r *Result) (text string) {
+	if f, blocks := r.Findings.Blocking(); blocks {
+		text += fmt.Sprintf("  plan: refused for %s\n", f.Code)
+	}
+	if f, found := r.Findings.Before(diagnosis.Plan, false); found {
+		text += fmt.Sprintf("  plan: a refusal has the fix of %s %s\n", f.Where, f.Code)
+	}
+	for _, h := range r.Hosts {
+		if f, lost := r.Findings.Having(diagnosis.LeavesOut).About(h.Name); lost {
+			text += fmt.Sprintf("  plan: leaves out %s for %s\n", h.Name, f.Code)
+		}
+		restart := diagnosis.Operation{Action: diagnosis.Restart, Names: []string{h.Name}}
+		if err := diagnosis.Allow(restart, r.Observation); err != nil {
+			text += fmt.Sprintf("  plan: %v\n", err)
+		}
+	}
+	return text
+}
