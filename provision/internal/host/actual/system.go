@@ -75,8 +75,6 @@ func (f *Facts) addSystem(kind, value string) {
 		}
 	case "program directory":
 		f.System.ProgramDir = value
-	case "user namespaces":
-		f.System.NoUserNamespaces = f.System.NoUserNamespaces || value == "0"
 	case "other tool":
 		f.OtherTools = append(f.OtherTools, value)
 	case "identity":

@@ -22,8 +22,7 @@ type System struct {
 	// ProgramDir replaces UsualProgramDir. The inventory takes precedence.
 	ProgramDir string
 	// OldSystemd is the version of a systemd before SystemdComplete.
-	OldSystemd       int
-	NoUserNamespaces bool
+	OldSystemd int
 }
 
 // Programs is where a host has the programs of a cluster.
@@ -59,10 +58,7 @@ func (s System) supported(unit []byte) []byte {
 	var kept []byte
 	for line := range bytes.Lines(unit) {
 		name, _, _ := bytes.Cut(line, []byte("="))
-		switch {
-		case since[string(name)] > cmp.Or(s.OldSystemd, SystemdComplete):
-		case string(name) == "PrivateUsers" && s.NoUserNamespaces:
-		default:
+		if since[string(name)] <= cmp.Or(s.OldSystemd, SystemdComplete) {
 			kept = append(kept, line...)
 		}
 	}

@@ -61,14 +61,13 @@ sudo --version 2>&1 | grep sudo-rs`,
 			fix:     `umount /opt`,
 		},
 		{
-			// Both are simulated: the kernel's settings belong to the machine that runs the test.
-			name: "systemd-239-no-user-namespaces",
-			setup: `echo 0 >/run/zero; mount --bind /run/zero /proc/sys/user/max_user_namespaces
-printf '%s\n' '#!/bin/sh' '[ "$1" = --version ] || exec /usr/bin/systemctl "$@"' 'echo systemd 239' >/opt/systemctl
+			// Simulated: the host's own systemd only reports that version.
+			name: "systemd-239",
+			setup: `printf '%s\n' '#!/bin/sh' '[ "$1" = --version ] || exec /usr/bin/systemctl "$@"' 'echo systemd 239' >/opt/systemctl
 chmod +x /opt/systemctl; prefer /opt/systemctl systemctl`,
 			inventory: "backup: {schedule: daily}",
 			check: `for file in $unit ${unit%.service}-backup.service; do
-	lacks '^(PrivateUsers|Protect(Proc|Clock|KernelLogs|Hostname)|RestrictSUIDSGID)=' $file
+	lacks '^(Protect(Proc|Clock|KernelLogs|Hostname)|RestrictSUIDSGID)=' $file
 	grep ^ProtectSystem= $file
 done
 systemctl start musterd-backup`,

@@ -62,8 +62,6 @@ if ! takes_programs /var/tmp; then
 		if takes_programs "$dir"; then say 'temporary directory' "$dir"; break; fi
 	done
 fi
-[ ! -e /proc/self/ns/mnt ] || [ -e /proc/self/ns/user ] || say 'user namespaces' 0
-[ ! -r /proc/sys/user/max_user_namespaces ] || say 'user namespaces' "$(cat /proc/sys/user/max_user_namespaces)"
 if [ -r /proc/sys/kernel/random/boot_id ] && [ -r /proc/net/fib_trie ]; then
 	say identity "$({ cat /proc/sys/kernel/random/boot_id /proc/net/fib_trie /proc/net/if_inet6; stat -c %d:%i /run; } 2>/dev/null | sha256sum)"
 fi
