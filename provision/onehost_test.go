@@ -42,7 +42,11 @@ func startOneHost(t *testing.T) *oneHost {
 	h.must(os.WriteFile(filepath.Join(h.dir, "id"), pem.EncodeToMemory(block), 0o600))
 	h.host, err = simulated.StartHost(simulated.HostOptions{Name: "a", Dir: filepath.Join(h.dir, "a"), AuthorizedKey: authorized})
 	h.must(err)
-	t.Cleanup(func() { _ = h.host.Close() })
+	t.Cleanup(func() {
+		if err := h.host.Close(); err != nil {
+			t.Error(err)
+		}
+	})
 	login := remote.Options{SSHDir: filepath.Join(h.dir, ".ssh"), ConfigFiles: []string{}, AgentSocket: "none"}
 	h.opts = Options{SSH: login, BinaryDir: programs, ReadyTimeout: 30 * time.Second}.withDefaults()
 	return h

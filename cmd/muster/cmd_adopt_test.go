@@ -22,7 +22,11 @@ func (w *workstation) adopts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = c.Close() })
+	t.Cleanup(func() {
+		if err := c.Close(); err != nil {
+			t.Error(err)
+		}
+	})
 	h := c.Hosts[0]
 	old := installers.Cluster{Installer: provision.InstallerKubespray, Hosts: c.Hosts, Program: mustPrepare(t, etcdProgram),
 		PKI: filepath.Join(t.TempDir(), "pki"), Flags: map[string]string{"heartbeat-interval": "150", "proxy": "off"}}

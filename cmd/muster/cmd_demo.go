@@ -73,7 +73,7 @@ func (d *demo) run(ctx context.Context) (err error) {
 		return fmt.Errorf("create a directory for the demo: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	hosts, err := simulated.StartCluster(simulated.ClusterOptions{Dir: dir, Hosts: d.count, Name: "demo", Log: d.log})
+	hosts, err := simulated.StartCluster(simulated.ClusterOptions{Dir: dir, Hosts: d.count, Name: "demo", Lenient: true, Log: d.log})
 	if err != nil {
 		return fmt.Errorf("start the simulated hosts: %w", err)
 	}

@@ -27,7 +27,7 @@ them.`,
 		Hidden: true,
 		Args:   noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			opts.Log = a.log
+			opts.Log, opts.Lenient = a.log, true
 			return a.practice(cmd.Context(), opts)
 		},
 	}

@@ -40,7 +40,11 @@ func newScene(t *testing.T, hosts int) *scene {
 	s.must(installBeside(s.muster, s.programs))
 	c, err := simulated.StartCluster(simulated.ClusterOptions{Dir: s.dir, Hosts: hosts})
 	s.must(err)
-	t.Cleanup(func() { _ = c.Close() })
+	t.Cleanup(func() {
+		if err := c.Close(); err != nil {
+			t.Error(err)
+		}
+	})
 	text, err := os.ReadFile(c.Inventory)
 	s.must(errors.Join(err, yaml.Unmarshal(text, &s.fields), os.Remove(c.Inventory)))
 	s.hosts, s.entries = c.Hosts, s.fields["controllers"].([]any)

@@ -122,7 +122,11 @@ func newTeam(t *testing.T, inventoryText string) *team {
 	programs := mustPrepare(t, launchers)
 	w := &team{t: t, dir: t.TempDir()}
 	w.newMachines(3)
-	t.Cleanup(func() { w.hosts.Close() })
+	t.Cleanup(func() {
+		if err := w.hosts.Close(); err != nil {
+			t.Error(err)
+		}
+	})
 	muster, err := exec.LookPath("muster")
 	w.must(err)
 	w.must(os.Link(muster, filepath.Join(w.dir, "bin/muster")))

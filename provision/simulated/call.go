@@ -173,6 +173,9 @@ func (c *call) runProgram(program string) error {
 	if err := c.files.check("exec", p, mayExecute); err != nil {
 		return err
 	}
+	if err := c.checkFileArguments(); err != nil {
+		return err
+	}
 	dir, err := c.files.real(c.dir)
 	if err != nil {
 		return err
@@ -195,6 +198,22 @@ func (c *call) runProgram(program string) error {
 		return c.fail(126, "%s: Exec format error", program)
 	}
 	return err
+}
+
+// checkFileArguments fails in the place of a program whose user may not read a file that an argument names.
+// The kernel does not know the simulated owners, and would let the program read it.
+func (c *call) checkFileArguments() error {
+	for _, arg := range c.args {
+		_, file, found := strings.Cut(c.files.mapArgument(arg), c.files.root)
+		file = c.files.root + file
+		if info, err := os.Stat(file); !found || err != nil || !info.Mode().IsRegular() {
+			continue
+		}
+		if err := c.files.check("open", file, mayRead); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // busyLimit is how long to wait until no process has the program open for writing.

@@ -37,6 +37,8 @@ type ClusterOptions struct {
 	// Stacked adds a kubelet and containers to every host, and sets the topology
 	// in the inventory.
 	Stacked bool
+	// Lenient is that of HostOptions.
+	Lenient bool
 	Log     *slog.Logger
 }
 
@@ -89,7 +91,7 @@ func StartCluster(opts ClusterOptions) (*Cluster, error) {
 		return nil, fmt.Errorf("read or create the SSH key: %w", err)
 	}
 	c := &Cluster{Inventory: filepath.Join(dir, "inventory.yaml"), Hosts: make([]*Host, len(r.Hosts))}
-	if err := c.start(dir, r, login.PublicKey(), opts.Log); err != nil {
+	if err := c.start(dir, r, login.PublicKey(), opts); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	for i, h := range c.Hosts {
@@ -101,7 +103,7 @@ func StartCluster(opts ClusterOptions) (*Cluster, error) {
 	return c, nil
 }
 
-func (c *Cluster) start(dir string, r record, login ssh.PublicKey, log *slog.Logger) error {
+func (c *Cluster) start(dir string, r record, login ssh.PublicKey, opts ClusterOptions) error {
 	failed := make([]error, len(r.Hosts))
 	free := make(chan struct{}, runtime.NumCPU())
 	var all sync.WaitGroup
@@ -111,7 +113,7 @@ func (c *Cluster) start(dir string, r record, login ssh.PublicKey, log *slog.Log
 			defer func() { <-free }()
 			c.Hosts[i], failed[i] = StartHost(HostOptions{
 				Name: h.Name, Dir: filepath.Join(dir, h.Name), Address: h.Address, Ports: h.Ports,
-				User: r.User, Kubelet: r.Stacked, AuthorizedKey: login, Log: log,
+				User: r.User, Kubelet: r.Stacked, AuthorizedKey: login, Lenient: opts.Lenient, Log: opts.Log,
 			})
 		})
 	}

@@ -78,7 +78,10 @@ func (s *sshServer) dropLocked() {
 func (s *sshServer) stopListening() error {
 	var failed []error
 	for _, l := range s.listeners {
-		failed = append(failed, l.Close())
+		// A test may have switched the host off before its cleanup does.
+		if err := l.Close(); !errors.Is(err, net.ErrClosed) {
+			failed = append(failed, err)
+		}
 	}
 	return errors.Join(failed...)
 }

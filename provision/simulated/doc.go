@@ -9,7 +9,8 @@
 // and the facts of the machine that Faults can change.
 //
 // tools.go lists every tool. Any other command fails with status 127 and
-// "simulated host: NAME: not found".
+// "simulated host: NAME: not found". Close then returns ErrUnknownCommand, which fails
+// the test, unless the host lacks that command on purpose.
 //
 // A host listens only on loopback addresses. It has four consecutive ports and
 // keeps the first one, for SSH, open while it runs. Therefore no two processes

@@ -1,6 +1,7 @@
 package simulated
 
 import (
+	"path"
 	"strings"
 	"sync"
 	"time"
@@ -53,6 +54,11 @@ type Faults struct {
 	// FailCommands maps the name of a command to what it prints on stderr
 	// before it exits 1, whatever its arguments.
 	FailCommands map[string]string
+	// Fail is asked before each command. If it returns a Failure, that replaces
+	// the command. Several scripts may call it at the same time.
+	Fail func(Command) *Failure
+	// MissingCommands are the names of commands that the host lacks on purpose.
+	MissingCommands []string
 	// NoAPIServer simulates a kubelet that cannot connect to its API server. It
 	// starts pods with new names, but stops and replaces none, until it is
 	// restarted without this fault.
@@ -70,6 +76,25 @@ type Faults struct {
 	Filtered []int
 	// ChangedHostKey presents another host key.
 	ChangedHostKey bool
+}
+
+// Failure is how a command fails. It prints nothing on stdout.
+type Failure struct {
+	// Status is the exit status. 0 means 1.
+	Status uint8
+	// Stderr is printed as a line.
+	Stderr string
+}
+
+// failureOf returns nil for a command that runs.
+func (f Faults) failureOf(c Command) *Failure {
+	if message, ok := f.FailCommands[path.Base(c.Name)]; ok {
+		return &Failure{Stderr: message}
+	}
+	if f.Fail == nil {
+		return nil
+	}
+	return f.Fail(c)
 }
 
 // faultBox has the current faults and the counters for them.

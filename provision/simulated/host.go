@@ -41,6 +41,8 @@ type HostOptions struct {
 	AuthorizedKey ssh.PublicKey
 	// Kubelet runs the static pods in /etc/kubernetes/manifests.
 	Kubelet bool
+	// Lenient keeps ErrUnknownCommand out of the error of Close. It is for hosts outside of tests.
+	Lenient bool
 	Log     *slog.Logger
 }
 
@@ -50,12 +52,15 @@ type Host struct {
 	address string
 	ports   Ports
 	doas    bool
+	lenient bool
 	log     *slog.Logger
 
 	files  *view // as root
 	units  *supervisor
 	ssh    *sshServer
 	faults *faultBox
+
+	commands commandLog
 
 	hasKubelet bool
 
@@ -74,7 +79,10 @@ func StartHost(opts HostOptions) (*Host, error) {
 	if opts.Log == nil {
 		opts.Log = slog.New(slog.DiscardHandler)
 	}
-	h := &Host{name: opts.Name, address: opts.Address, doas: opts.Doas, log: opts.Log.With("host", opts.Name), faults: &faultBox{noContainers: !opts.Kubelet}, hasKubelet: opts.Kubelet}
+	h := &Host{
+		name: opts.Name, address: opts.Address, doas: opts.Doas, lenient: opts.Lenient, log: opts.Log.With("host", opts.Name),
+		faults: &faultBox{noContainers: !opts.Kubelet}, hasKubelet: opts.Kubelet,
+	}
 	h.ssh = &sshServer{host: h, user: opts.User, login: opts.AuthorizedKey, conns: map[net.Conn]struct{}{}, off: make(chan struct{})}
 	if err := h.prepare(opts); err != nil {
 		return nil, fmt.Errorf("simulated host %s: %w", h.name, err)
@@ -251,13 +259,14 @@ func (h *Host) Reboot() {
 }
 
 // Close stops the connections, units and sockets of the host. Its files remain.
+// A test must check its error, which may be ErrUnknownCommand.
 func (h *Host) Close() error {
 	h.ssh.setDown(true)
 	err := h.ssh.stopListening()
 	h.stopKubelet()
 	h.units.halt()
 	h.ssh.work.Wait()
-	return errors.Join(err, h.units.journals.close())
+	return errors.Join(err, h.units.journals.close(), h.unknownCommands())
 }
 
 // loadKey reads a private key, or creates it.

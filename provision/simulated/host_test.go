@@ -128,6 +128,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 func TestTools(t *testing.T) {
 	o := newOperator(t)
 	h := o.start(t, simulated.HostOptions{})
+	h.Inject(simulated.Faults{MissingCommands: []string{"nosuch", "zstd"}})
 	c := o.login(t, h, "root")
 	for _, tc := range []struct {
 		script string
@@ -136,6 +137,13 @@ func TestTools(t *testing.T) {
 		status int
 	}{
 		{script: "echo hi", want: "hi\n"},
+		{script: `printf 'a\tb' | tr '\t' ' '`, want: "a b"},
+		{script: "ip -4 -o addr show | grep -oE 'inet6? [^ ]*'", want: "inet 127.0.0.1/8\n"},
+		{script: "ip route get 192.0.2.1", want: "RTNETLINK answers: Network is unreachable\n", status: 2},
+		{script: "setpriv --reuid=0 --regid=0 --init-groups id -un", want: "root\n"},
+		{script: "setpriv --reuid=65534 --regid=65534 --clear-groups sh -c '[ -w /etc ] || echo denied'", want: "denied\n"},
+		{script: "setpriv --reuid=nobody true", want: "setpriv: failed to parse reuid: 'nobody'\n", status: 1},
+		{script: "useradd guest && runuser -u guest -- id -un && userdel guest", want: "guest\n"},
 		{script: "pwd; echo ~; id -un", want: "/root\n/root\nroot\n"},
 		{script: "nosuch --flag", want: "simulated host: nosuch: not found\n", status: 127},
 		{script: `sh -c 'echo "$0 $2"' muster a "b c"`, want: "muster b c\n"},

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -88,7 +89,7 @@ func (s *userShell) runParsed(ctx context.Context, prog syntax.Node, params []st
 		return exitUsage
 	}
 	// The directory exists on the host only, so interp.Dir cannot set it.
-	if err = runner.Run(ctx, commandOf("cd", dir)); err == nil {
+	if err = runner.Run(context.WithValue(ctx, inheritedDir{}, true), commandOf("cd", dir)); err == nil {
 		err = runner.Run(ctx, prog)
 	}
 	var status interp.ExitStatus
@@ -104,6 +105,10 @@ func (s *userShell) runParsed(ctx context.Context, prog syntax.Node, params []st
 	return exitUsage
 }
 
+// inheritedDir marks the context in which a shell enters its first directory. A process inherits that
+// one, even if its user may not enter it.
+type inheritedDir struct{}
+
 // commandOf returns a command with these words, without expansions.
 func commandOf(words ...string) syntax.Node {
 	call := &syntax.CallExpr{}
@@ -117,7 +122,7 @@ func commandOf(words ...string) syntax.Node {
 func (s *userShell) call(_ context.Context, args []string) ([]string, error) {
 	switch {
 	case args[0] == "command" && len(args) > 1 && (args[1] == "-v" || args[1] == "-V"):
-		return append([]string{"which"}, args[2:]...), nil
+		return append([]string{builtinPrefix + "command"}, args[2:]...), nil
 	case args[0] == "command" && len(args) > 1 && !interp.IsBuiltin(args[1]):
 		return args[1:], nil
 	case args[0] == "umask", args[0] == "kill", args[0] == "trap" && len(args) > 1 && args[1] == "":
@@ -188,6 +193,9 @@ func (s *userShell) access(ctx context.Context, name string, mode interp.AccessM
 	if err != nil {
 		return err
 	}
+	if ctx.Value(inheritedDir{}) != nil {
+		return nil
+	}
 	if mode&interp.AccessExec != 0 && !info.IsDir() && info.Mode()&0o111 == 0 {
 		return fs.ErrPermission
 	}
@@ -212,9 +220,13 @@ func (s *userShell) exec(ctx context.Context, args []string) error {
 	}
 	hc := interp.HandlerCtx(ctx)
 	name := args[0]
-	if message, ok := s.host.faults.get().FailCommands[path.Base(name)]; ok {
-		fmt.Fprintln(hc.Stderr, message)
-		return interp.ExitStatus(1)
+	if !strings.HasPrefix(name, builtinPrefix) {
+		command := Command{Name: name, Args: slices.Clone(args[1:])}
+		s.host.commands.record(command)
+		if failure := s.host.faults.get().failureOf(command); failure != nil {
+			fmt.Fprintln(hc.Stderr, failure.Stderr)
+			return interp.ExitStatus(max(failure.Status, 1))
+		}
 	}
 	for _, dir := range []string{"/bin/", "/usr/bin/", "/sbin/", "/usr/sbin/"} {
 		name = strings.TrimPrefix(name, dir)
@@ -236,6 +248,7 @@ func (s *userShell) exec(ctx context.Context, args []string) error {
 	if program, ok := s.program(c.dir, args[0]); ok {
 		return c.finish(c.runProgram(program))
 	}
+	s.host.noteMissing(name)
 	fmt.Fprintf(hc.Stderr, "simulated host: %s: not found\n", args[0])
 	return interp.ExitStatus(exitNotFound)
 }

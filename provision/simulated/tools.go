@@ -2,12 +2,17 @@ package simulated
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
 // tool returns a tool by its name, unless a fault removes it.
 func (b *faultBox) tool(name string) (tool, bool) {
-	if b.get().NoSystemd {
+	faults := b.get()
+	if slices.Contains(faults.MissingCommands, name) {
+		return nil, false
+	}
+	if faults.NoSystemd {
 		switch name {
 		case "systemctl", "systemd-analyze", "journalctl", "systemd-detect-virt":
 			return nil, false
@@ -31,20 +36,34 @@ func tools() map[string]tool {
 		"mkfifo": mkfifoTool, "sftp-server": sftpServerTool,
 		// text
 		"cut": cutTool, "grep": grepTool, "gzip": gzipTool,
-		"head": headTool, "sha256sum": sha256sumTool, "tail": tailTool, "tee": teeTool, "wc": wcTool,
+		"head": headTool, "sha256sum": sha256sumTool, "tail": tailTool, "tee": teeTool, "tr": trTool, "wc": wcTool,
 		// the machine and its accounts
 		"date": dateTool, "doas": sudoTool, "env": envTool, "getent": getentTool, "groupadd": groupaddTool,
 		"groupdel": groupdelTool, "hostname": hostnameTool, "id": idTool, "reboot": rebootTool, "sh": shTool,
 		"sleep": sleepTool, "ss": ssTool, "sudo": sudoTool, "timeout": timeoutTool, "uname": unameTool, "useradd": useraddTool,
-		"userdel": userdelTool, "which": whichTool,
-		builtinPrefix + "trap": trapTool, builtinPrefix + "umask": umaskTool,
+		"userdel": userdelTool, "which": whichTool, "runuser": runuserTool, "setpriv": setprivTool,
+		builtinPrefix + "command": whichTool, builtinPrefix + "trap": trapTool, builtinPrefix + "umask": umaskTool,
 		// the network
-		"openssl": opensslTool,
+		"ip": ipTool, "openssl": opensslTool,
 		// systemd
 		"systemctl": systemctlTool, "systemd-analyze": analyzeTool, "journalctl": journalctlTool,
 		// containers
 		"ctr": ctrTool, builtinPrefix + "kill": killTool, "ps": psTool,
 	}
+}
+
+// isOptional reports whether all hosts lack a command on purpose. The suites on real hosts run the branches that need it.
+func isOptional(name string) bool {
+	switch name {
+	case "bash", "busybox": // they replace the forwarding of sshd, and a host without either is a case to test
+	case "busctl", "shutdown": // there is no logind, so a reboot is never scheduled or delayed
+	case "crictl": // not every node has it; the runtime is containerd, with ctr
+	case "kubectl": // there is no API server to ask
+	case "systemd-escape": // there are no mount units to name
+	default:
+		return false
+	}
+	return true
 }
 
 // whichTool simulates command -v.
@@ -57,6 +76,8 @@ func whichTool(c *call) error {
 		} else if program, ok := c.program(c.dir, name); ok {
 			fmt.Fprintln(c.out, program)
 			status = 0
+		} else {
+			c.host.noteMissing(name)
 		}
 	}
 	return exitStatus(status)

@@ -104,10 +104,10 @@ func idTool(c *call) error {
 	return nil
 }
 
-// getentTool is getent passwd|group [NAME], and getent hosts NAME with the resolver of this
+// getentTool is getent passwd|group [NAME], and getent hosts|ahosts NAME with the resolver of this
 // machine.
 func getentTool(c *call) error {
-	if len(c.args) == 2 && c.args[0] == "hosts" {
+	if len(c.args) == 2 && (c.args[0] == "hosts" || c.args[0] == "ahosts") {
 		addresses, err := net.LookupHost(c.args[1])
 		if err != nil {
 			return exitStatus(2)

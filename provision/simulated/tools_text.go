@@ -372,3 +372,17 @@ func teeTool(c *call) error {
 	}
 	return err
 }
+
+// trTool is tr FROM TO for one character each, which may be \t or \n.
+func trTool(c *call) error {
+	unescape := strings.NewReplacer(`\t`, "\t", `\n`, "\n").Replace
+	if len(c.args) != 2 || len(unescape(c.args[0])) != 1 || len(unescape(c.args[1])) != 1 {
+		return c.fail(1, "simulated host: only one character can be replaced by another")
+	}
+	text, err := io.ReadAll(c.in)
+	if err != nil {
+		return err
+	}
+	_, err = io.WriteString(c.out, strings.ReplaceAll(string(text), unescape(c.args[0]), unescape(c.args[1])))
+	return err
+}

@@ -142,7 +142,7 @@ func load(ctx context.Context, o provision.Options, file, goos string) (loaded, 
 }
 
 func restoreToSimulatedHost(ctx context.Context, o provision.Options, file, dir string) (_ loaded, err error) {
-	hosts, err := simulated.StartCluster(simulated.ClusterOptions{Dir: dir, Hosts: 1, Name: "verify", Log: o.Log})
+	hosts, err := simulated.StartCluster(simulated.ClusterOptions{Dir: dir, Hosts: 1, Name: "verify", Lenient: true, Log: o.Log})
 	if err != nil {
 		return loaded{}, fmt.Errorf("start a simulated host: %w", err)
 	}

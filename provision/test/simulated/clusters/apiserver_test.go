@@ -28,7 +28,11 @@ func newKubernetesLab(t *testing.T) (l *lab, apiserver *simulated.Host) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = apiserver.Close() })
+	t.Cleanup(func() {
+		if err := apiserver.Close(); err != nil {
+			t.Error(err)
+		}
+	})
 	l.load(fmt.Sprintf("kubernetes:\n  apiservers:\n    - {name: master, address: 127.0.0.1, ssh: {port: %d, hostKey: %q}}\n    - {address: 127.0.0.1, ssh: {port: %d}}\n",
 		apiserver.Ports().SSH, apiserver.Fingerprint(), l.hosts[0].Ports().SSH))
 	return l, apiserver

@@ -70,7 +70,11 @@ func newLabWith(t *testing.T, programs string, n int, adjust ...func(i int, o *s
 		if err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() { _ = h.Close() })
+		t.Cleanup(func() {
+			if err := h.Close(); err != nil {
+				t.Error(err)
+			}
+		})
 		l.hosts = append(l.hosts, h)
 	}
 	l.opts = provision.Options{

@@ -39,7 +39,11 @@ func (l *lab) newMachine(name, dir string) *simulated.Host {
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	l.t.Cleanup(func() { _ = h.Close() })
+	l.t.Cleanup(func() {
+		if err := h.Close(); err != nil {
+			l.t.Error(err)
+		}
+	})
 	return h
 }
 

@@ -176,7 +176,11 @@ func TestStackedForLife(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = fresh.Close() })
+	t.Cleanup(func() {
+		if err := fresh.Close(); err != nil {
+			t.Error(err)
+		}
+	})
 	all[2] = fresh
 	l.loadHosts(stacked, all[:3]...)
 	l.mustFail("controller-2", "run muster replace controller-2")

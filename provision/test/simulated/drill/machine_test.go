@@ -126,7 +126,7 @@ func (m *machine) stop() {
 
 func (m *machine) discard() {
 	if m.on() {
-		m.host.Close()
+		m.episode.must(m.host.Close())
 	}
 	if m.claim != nil {
 		m.claim.Close()
