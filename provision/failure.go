@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
+	"muster/provision/internal/host/query"
 	"muster/provision/internal/host/supervisor"
 	"muster/provision/internal/step/kube"
 	"muster/provision/internal/step/preflight"
@@ -143,13 +145,8 @@ const (
 	journalTimeout = 5 * time.Second
 )
 
-const unitAndJournalScript = `unit_facts | while read -r line; do
-	case $line in
-	ActiveState=* | SubState=* | Result=* | NRestarts=*) printf '%s ' "$line" ;;
-	esac
-done
-echo
-unit_log "$1"`
+const unitAndJournalScript = `section unit; unit_facts
+section journal; unit_log "$1"`
 
 // withJournals wraps the error of a run into a Failure, and asks the hosts that
 // failed for their unit's state and journal. A failure that names no host is
@@ -199,7 +196,7 @@ func (f *Failure) concerns(h *engine.Host) bool {
 }
 
 func askHost(ctx context.Context, h *engine.Host) *Diagnosis {
-	result, err := h.Remote.Run(ctx, remote.Command{
+	result, err := query.Run(ctx, h.Remote, remote.Command{
 		Label:     "read the journal",
 		Functions: supervisor.Functions(h.Want), Script: unitAndJournalScript,
 		Args:    []string{fmt.Sprint(journalLines)},
@@ -208,6 +205,17 @@ func askHost(ctx context.Context, h *engine.Host) *Diagnosis {
 	if err != nil {
 		return &Diagnosis{Host: h.Name, Unit: "unknown: " + err.Error()}
 	}
-	unit, journal, _ := strings.Cut(strings.TrimSpace(result.Stdout), "\n")
-	return &Diagnosis{Host: h.Name, Unit: strings.TrimSpace(unit), Journal: strings.Split(journal, "\n")}
+	unit, journal := result.Get("unit"), result.Get("journal")
+	shown := slices.DeleteFunc(unit.Lines(), func(property string) bool {
+		name, _, _ := strings.Cut(property, "=")
+		return !slices.Contains([]string{"ActiveState", "SubState", "Result", "NRestarts"}, name)
+	})
+	d := &Diagnosis{Host: h.Name, Unit: strings.Join(shown, " "), Journal: strings.Split(journal.Text(), "\n")}
+	if unit.Err != nil {
+		d.Unit = "unknown: " + unit.Err.Error()
+	}
+	if journal.Err != nil {
+		d.Journal = append(journal.Lines(), "unknown: "+journal.Err.Error())
+	}
+	return d
 }

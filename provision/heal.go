@@ -14,6 +14,7 @@ import (
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/hostdata"
+	"muster/provision/internal/host/query"
 	"muster/provision/internal/operation/rotation"
 	"muster/provision/inventory"
 	"muster/provision/plan"
@@ -147,22 +148,24 @@ func findDamaged(ctx context.Context, cluster *inventory.Cluster, o Options) (st
 }
 
 // movedTodayScript prints the copies of the data directory $1 that were moved aside within a day.
-const movedTodayScript = `now=$(date +%s)
-list_aside "$1" | while read -r dir; do
-	case ${dir##*/} in *` + hostdata.ReplacedMark + `*) ;; *) continue ;; esac
-	if [ $((now - $(stat -c %Z "$dir"))) -lt 86400 ]; then
-		printf '%s\n' "$dir"
-	fi
-done`
+const movedTodayScript = `now=$(must date +%s)
+moved_today() {
+	case ${1##*/} in *` + hostdata.ReplacedMark + `*) ;; *) return ;; esac
+	if moved=$(must stat -c %Z "$1") && [ $((now - moved)) -lt 86400 ]; then section moved "$1"; fi
+}
+each_aside "$1" moved_today`
 
 // notReplacedToday returns an error if the host had another member within the last day. The disk
 // itself is damaged then, and each replacement would keep a copy of the data.
 func notReplacedToday(ctx context.Context, h *engine.Host) error {
-	result, err := h.Remote.Run(ctx, remote.Command{Label: "look for data that was moved aside", Functions: hostdata.LookFunctions, Script: movedTodayScript, Args: []string{path.Clean(h.Want.Member.DataDir)}})
+	moved, err := query.All(ctx, h.Remote, remote.Command{
+		Label: "look for data that was moved aside", Functions: hostdata.LookFunctions, Script: movedTodayScript,
+		Args: []string{path.Clean(h.Want.Member.DataDir)},
+	})
 	if err != nil {
 		return err
 	}
-	if earlier := strings.TrimSpace(result.Stdout); earlier != "" {
+	if earlier := strings.Join(moved.Subjects(), ", "); earlier != "" {
 		return hint.Add(fmt.Errorf("%s: the data is damaged again, a day or less after the member was replaced", h.Name), fmt.Sprintf("check the disk of the host (its old data is in %s), then run muster replace %s", earlier, h.Name))
 	}
 	return nil

@@ -164,6 +164,8 @@ func (h *Host) boot() error {
 		h.files.put("/etc/hostname", h.name+"\n"),
 		h.files.put("/etc/os-release", "PRETTY_NAME=\"muster simulated host\"\nID=simulated\n"),
 		h.files.put("/proc/sys/kernel/random/boot_id", uuid.NewV4().String()+"\n"),
+		h.files.put("/proc/stat", fmt.Sprintf("btime %d\n", time.Now().Unix())),
+		h.files.put("/proc/1/mounts", "/dev/simulated / ext4 rw 0 0\n"),
 	)
 	if err != nil {
 		return err

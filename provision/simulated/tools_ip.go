@@ -35,7 +35,7 @@ func ipTool(c *call) error {
 			"local 127.0.0.0/8 dev lo proto kernel scope host src 127.0.0.1",
 			"local 127.0.0.1 dev lo proto kernel scope host src 127.0.0.1",
 		}
-	case words == "route show", strings.HasPrefix(words, "neigh show"):
+	case words == "route show", words == "route show default", strings.HasPrefix(words, "neigh show"):
 		// The loopback has no route in the main table, and no neighbour.
 	case words == "rule show":
 		lines = []string{"0:\tfrom all lookup local", "32766:\tfrom all lookup main", "32767:\tfrom all lookup default"}

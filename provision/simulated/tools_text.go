@@ -43,7 +43,7 @@ func grepTool(c *call) error {
 	invert := f.BoolP("invert-match", "v", false, "")
 	count := f.BoolP("count", "c", false, "")
 	noCase := f.BoolP("ignore-case", "i", false, "")
-	f.BoolP("no-messages", "s", false, "")
+	silent := f.BoolP("no-messages", "s", false, "")
 	f.BoolP("no-filename", "h", false, "")
 	only := f.BoolP("only-matching", "o", false, "")
 	list := f.BoolP("files-with-matches", "l", false, "")
@@ -72,6 +72,9 @@ func grepTool(c *call) error {
 	re, err := regexp.Compile(text)
 	if err != nil {
 		return c.fail(exitUsage, "%v", err)
+	}
+	if *silent {
+		c.err = io.Discard
 	}
 	found := 0
 	err = c.eachInput(names, func(name string, r io.Reader) error {

@@ -5,6 +5,7 @@ package diskroom
 import (
 	"regexp"
 	"strconv"
+	"strings"
 )
 
 // DefaultPercent is the share of their disk that a host keeps free by deleting older snapshots.
@@ -19,19 +20,33 @@ type Disk struct {
 // Is also recognises a file system below another mount point.
 func (d Disk) Is(other Disk) bool { return d.Source == other.Source && d.Size == other.Size }
 
-var dfLine = regexp.MustCompile(`(?m)^(\S.*?) +(\d{1,15}) +(\d{1,15}) +(\d{1,15}) +\S+ +(/.*)$`)
+var dfLine = regexp.MustCompile(`^(\S.*?) +(\d{1,15}) +(\d{1,15}) +(\d{1,15}) +\S+ +(/.*)$`)
+
+// ParseDisks reads the output of df -Pk, which has a line for each argument. A file system without numbers is the zero Disk.
+func ParseDisks(output string) []Disk { return parseDf(output, 1<<10) }
+
+// ParseInodes reads the output of df -Pi. Size, Used and Free count inodes. Some file systems, such as btrfs, have no Size.
+func ParseInodes(output string) []Disk { return parseDf(output, 1) }
+
+func parseDf(output string, unit int64) (all []Disk) {
+	number := func(text string) int64 {
+		n, _ := strconv.ParseInt(text, 10, 64) // it has at most 15 digits
+		return n * unit
+	}
+	_, rows, _ := strings.Cut(output, "\n")
+	for row := range strings.Lines(rows) {
+		var d Disk
+		if fields := dfLine.FindStringSubmatch(strings.TrimSuffix(row, "\n")); fields != nil {
+			d = Disk{Source: fields[1], Size: number(fields[2]), Used: number(fields[3]), Free: number(fields[4]), Mount: fields[5]}
+		}
+		all = append(all, d)
+	}
+	return all
+}
 
 // ParseDisk reads the first file system in the output of df -Pk.
 func ParseDisk(output string) (_ Disk, known bool) {
-	fields := dfLine.FindStringSubmatch(output)
-	if fields == nil {
-		return Disk{}, false
-	}
-	bytes := func(kib string) int64 {
-		n, _ := strconv.ParseInt(kib, 10, 64) // it has at most 15 digits
-		return n << 10
-	}
-	d := Disk{Source: fields[1], Size: bytes(fields[2]), Used: bytes(fields[3]), Free: bytes(fields[4]), Mount: fields[5]}
+	d := append(ParseDisks(output), Disk{})[0]
 	return d, d.Size > 0
 }
 

@@ -64,7 +64,7 @@ func TestDefaultsPrecedeDropIns(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		const df = "/dev/sda1 1000 800 200 80% /"
+		const df = "Filesystem\n/dev/sda1 1000 800 200 80% /"
 		host := fmt.Sprintf("image_flags() { echo 'kubelet --config-dir %s %s'; }\ndf() { echo '%s'; }\n", dropIns, c.flags, df)
 		script := strings.ReplaceAll(KubeletFunctions+host+EvictionScript, "/var/lib/kubelet", dir)
 		output, err := exec.CommandContext(t.Context(), "sh", "-c", script).Output()

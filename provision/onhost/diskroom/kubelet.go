@@ -9,6 +9,8 @@ import (
 
 	"github.com/dustin/go-humanize"
 	"gopkg.in/yaml.v3"
+
+	"muster/provision/base/section"
 )
 
 // KubeletFunctions are shell functions that read the settings of a kubelet.
@@ -17,9 +19,10 @@ import (
 //	image_settings FLAGS  its configuration files, the one that takes precedence last
 //	image_dropins DIR     those in a directory of drop-ins
 //	image_root FLAGS      its root directory
-//
+var KubeletFunctions = section.Functions + kubeletSource
+
 //go:embed scripts/kubelet.sh
-var KubeletFunctions string
+var kubeletSource string
 
 // EvictionScript prints the input of EvictsBelow, and nothing on a host without a kubelet. It needs KubeletFunctions.
 var EvictionScript = evictionSource + "eviction_rules\n"

@@ -1,12 +1,17 @@
 package actual
 
 import (
+	"cmp"
 	_ "embed"
+	"fmt"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
 
+	"muster/provision/base/section"
 	"muster/provision/internal/host/hostdata"
+	"muster/provision/onhost/diskroom"
 )
 
 // AsideData is data that an operation has moved aside, beside or inside the data directory.
@@ -24,33 +29,13 @@ type GuardFact struct {
 	Refuses bool
 }
 
-// realPathFunction resolves the links in a path, also if it or their targets do not exist.
-const realPathFunction = `real_path() (
-	dir=$1 rest=
-	for _ in 1 2 3 4 5 6 7 8; do
-		while [ -n "$dir" ] && [ ! -e "$dir" ] && [ ! -L "$dir" ]; do rest=/${dir##*/}$rest dir=${dir%/*}; done
-		if [ -e "${dir:-/}" ]; then break; fi
-		target=$(readlink "$dir")
-		case $target in /*) dir=${target%/} ;; *) dir=${dir%/*}/${target%/} ;; esac
-	done
-	dir=$(readlink -f "${dir:-/}") && printf '%s\n' "${dir%/}$rest" || printf '%s\n' "$1"
-) 2>/dev/null
-`
+//go:embed scripts/paths.sh
+var pathFunctions string
 
-// plannedMountsFunction prints the mount points above a path that /etc/fstab or a mount unit of systemd has.
-// It resolves only those above $datadir, because the server of another one may hang.
-const plannedMountsFunction = `planned_mounts() {
-	{ cat /etc/fstab; echo; cat /etc/systemd/system/*.mount | grep '^Where='; } 2>/dev/null | while read -r device point _ options _; do
-		case $device,$options, in '#'* | *,noauto,*) continue ;; Where=*) point=${device#Where=} ;; esac
-		point=${point%/}
-		case $datadir/ in "${point:-none}"/*) point=$(real_path "$point") ;; esac
-		case $1/ in "${point:-none}"/*) printf '%s\n' "$point" ;; esac
-	done
-}
-`
+var dataFunctions = hostdata.LookFunctions + hostdata.WorkingFunction + hostdata.GuardFunction + pathFunctions
 
 // dataScript tells of the data directory, its disk and the start guard.
-var dataScript = hostdata.LookFunctions + hostdata.WorkingFunction + hostdata.GuardFunction + realPathFunction + plannedMountsFunction + strings.NewReplacer(
+var dataScript = strings.NewReplacer(
 	"@syncProbes@", syncProbes,
 	"@CopyMark@", hostdata.CopyMark,
 ).Replace(dataSource)
@@ -58,45 +43,65 @@ var dataScript = hostdata.LookFunctions + hostdata.WorkingFunction + hostdata.Gu
 //go:embed scripts/data.sh
 var dataSource string
 
-// addData takes over a line of dataScript.
-func (f *Facts) addData(kind, value string) {
-	switch kind {
-	case "data":
-		f.Data = DataState(value)
-	case "sync":
-		f.Sync = parseSync(value)
-	case "member":
-		f.MemberFile += value
-		f.Removed = strings.Contains(f.MemberFile, `"removed": true`)
-	case "aside":
-		name, du, _ := strings.Cut(value, "|")
-		size, _, _ := strings.Cut(du, "\t")
-		kib, _ := strconv.ParseInt(size, 10, 64) // 0 if du could not tell
-		f.Aside = append(f.Aside, AsideData{Path: name, Bytes: kib << 10})
-	case "working":
-		kib, _ := strconv.ParseInt(value, 10, 64) // 0 if du could not tell
-		f.WorkingBytes += kib << 10
-	case "etcd data":
-		f.EtcdData = true
-	case "copy of":
-		f.CopyOf = value
-	case "mount":
-		f.DataMount = value
-	case "mount point":
-		f.DataIsMountPoint = true
-	case "guard":
-		f.Guard.Target = value
-	case "guard wanted":
-		f.Guard.Wanted = value
-	case "guard refuses":
-		f.Guard.Refuses = true
+func (p *parser) readMemberFile(s section.Section) {
+	p.MemberFile = strings.Join(s.Lines(), "")
+	p.Removed = strings.Contains(p.MemberFile, `"removed": true`)
+}
+
+// bytesIn reads the output of du -sk, which is empty if the file has vanished.
+func bytesIn(s section.Section) int64 {
+	size, _, _ := strings.Cut(s.Output, "\t")
+	kib, _ := strconv.ParseInt(size, 10, 64)
+	return kib << 10
+}
+
+func (p *parser) readAside(s section.Section) {
+	p.Aside = append(p.Aside, AsideData{Path: s.Subject, Bytes: bytesIn(s)})
+}
+
+func (p *parser) readWorking(s section.Section) { p.WorkingBytes += bytesIn(s) }
+
+// readDisks reads the lines of df in the order of gather.sh.
+func (p *parser) readDisks(s section.Section) {
+	const data, programs, uploads, record, snapshots = 0, 1, 2, 3, 4
+	disks := diskroom.ParseDisks(s.Output)
+	if len(disks) <= record {
+		p.fail(CheckDisks, fmt.Errorf("df has printed %d file systems", len(disks)))
+		return
 	}
+	for name, i := range map[string]int{"data": data, "programs": programs, "uploads": uploads} {
+		if disks[i].Mount != "" {
+			p.Free[name] = disks[i].Free
+		}
+	}
+	p.DataDiskBytes, p.DataMount = disks[data].Size, disks[data].Mount
+	p.Disks = map[string]diskroom.Disk{p.want.Member.DataDir: disks[data], path.Dir(p.want.Paths.Record): disks[record]}
+	if b := p.want.Backup; b != nil && len(disks) > snapshots {
+		p.Disks[b.Directory.Path] = disks[snapshots]
+	}
+}
+
+// locateData fails if a member's data seems lost, and a disk that is not mounted could not be told from that.
+func (p *parser) locateData() error {
+	if p.Failure(CheckDisks) != nil {
+		p.DataMount = p.listedMount
+	}
+	p.DataIsMountPoint = p.DataMount != "" && p.DataMount == p.realPath
+	p.findMissingMount(p.planned)
+	unknown := p.Failure(checkMounts)
+	if p.DataMount == "" {
+		unknown = cmp.Or(unknown, p.Failure(CheckDisks))
+	}
+	if p.Record.ClusterID != "" && (p.Data == DataAbsent || p.Data == DataEmpty) {
+		return unknown
+	}
+	return nil
 }
 
 // findMissingMount compares the file system that has the data directory with those that should.
 func (f *Facts) findMissingMount(fstab []string) {
 	if f.DataMount == "" {
-		return // df could not tell
+		return
 	}
 	for _, expected := range slices.Concat(fstab, []string{f.Record.DataMount}) {
 		if expected != f.DataMount && strings.HasPrefix(expected, strings.TrimSuffix(f.DataMount, "/")+"/") {

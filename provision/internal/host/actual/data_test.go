@@ -7,11 +7,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"muster/provision/base/section"
 )
 
-func mustParse(t *testing.T, lines string) Facts {
+func mustParse(t *testing.T, lines string, failing ...string) Facts {
 	t.Helper()
-	f, err := parseFacts("clock|1\n"+lines+"clock|2\n", time.Unix(0, 0), time.Unix(1, 0))
+	f, err := parseText(lines, time.Unix(0, 0), time.Unix(1, 0), failing...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -19,29 +21,37 @@ func mustParse(t *testing.T, lines string) Facts {
 }
 
 func TestMissingMount(t *testing.T) {
-	for name, c := range map[string]struct{ lines, want string }{
-		"root disk":                {"mount|/\nrecord|{\"dataMount\":\"/\"}\n", ""},
-		"record of an old release": {"mount|/\nrecord|{}\n", ""},
-		"mounted":                  {"mount|/srv/a\nfstab|/srv\nfstab|/srv/a\nrecord|{\"dataMount\":\"/srv/a\"}\n", ""},
-		"moved to its own disk":    {"mount|/srv/a\nrecord|{\"dataMount\":\"/\"}\n", ""},
-		"moved to another disk":    {"mount|/srv\nrecord|{\"dataMount\":\"/srv2\"}\n", ""},
-		"df cannot tell":           {"mount|\nfstab|/srv\n", ""},
-		"by the record":            {"mount|/\nrecord|{\"dataMount\":\"/srv\"}\n", "/srv"},
-		"by fstab":                 {"mount|/srv\nfstab|/srv\nfstab|/srv/a\n", "/srv/a"},
+	for name, c := range map[string]struct{ mount, fstab, recorded, want string }{
+		"root disk":                {"/", "", "/", ""},
+		"record of an old release": {"/", "", "", ""},
+		"mounted":                  {"/srv/a", "/srv /srv/a", "/srv/a", ""},
+		"moved to its own disk":    {"/srv/a", "", "/", ""},
+		"moved to another disk":    {"/srv", "", "/srv2", ""},
+		"df cannot tell":           {"", "/srv", "", ""},
+		"by the record":            {"/", "", "/srv", "/srv"},
+		"by fstab":                 {"/srv", "/srv /srv/a", "", "/srv/a"},
 	} {
-		if f := mustParse(t, c.lines); f.MissingMount != c.want || f.DataUnmounted != (c.want != "") {
+		f := Facts{DataMount: c.mount, Record: Record{DataMount: c.recorded}}
+		if f.findMissingMount(strings.Fields(c.fstab)); f.MissingMount != c.want || f.DataUnmounted != (c.want != "") {
 			t.Errorf("%s: unmounted %v at %q, want %q", name, f.DataUnmounted, f.MissingMount, c.want)
 		}
 	}
 }
 
 func TestParseData(t *testing.T) {
-	f := mustParse(t, "member|{\nmember|\"removed\": true\nmember|}\naside|/a.replaced-1|12\t/a.replaced-1\naside|/a/a.replaced-2|\n")
-	if want := []AsideData{{"/a.replaced-1", 12 << 10}, {"/a/a.replaced-2", 0}}; !slices.Equal(f.Aside, want) {
+	f := mustParse(t, "@member\n{\n  \"removed\": true\n}\n@aside /a.replaced-1\n12\t/a.replaced-1\n")
+	if want := []AsideData{{"/a.replaced-1", 12 << 10}}; !slices.Equal(f.Aside, want) {
 		t.Errorf("aside %v, want %v", f.Aside, want)
 	}
 	if f.MemberFile != `{"removed": true}` || !f.Removed {
 		t.Errorf("member file %q, removed %v", f.MemberFile, f.Removed)
+	}
+}
+
+func TestDataExistsAlthoughItsSizeIsUnknown(t *testing.T) {
+	const text = "@restrictions data\n,rw, /a\n@disks\n@real-path\n/a\n@aside /a.replaced-1\n@working /a.restoring\n"
+	if f := mustParse(t, text, "disks", "aside", "working"); len(f.Aside) != 1 || f.WorkingBytes == 0 || !f.DataIsMountPoint {
+		t.Errorf("%+v", f)
 	}
 }
 
@@ -54,7 +64,7 @@ func TestMountsBehindLinks(t *testing.T) {
 printf '%s\n' "LABEL=a $PWD/ssd/ ext4 nofail" "LABEL=b $PWD/spare ext4 noauto" >etc/fstab
 echo "Where=$PWD/gone" >etc/systemd/system/gone.mount
 for datadir in "$PWD/near/data" "$PWD/far/data" "$PWD/spare/data" "$PWD/ssd2"; do echo "<$(planned_mounts "$(real_path "$datadir")")>"; done`
-	cmd := exec.Command("sh", "-c", realPathFunction+strings.ReplaceAll(plannedMountsFunction, " /etc/", " etc/")+machine)
+	cmd := exec.Command("sh", "-c", section.Functions+strings.ReplaceAll(pathFunctions, " /etc/", " etc/")+machine)
 	cmd.Dir = dir
 	out, err := cmd.CombinedOutput()
 	if got := strings.ReplaceAll(string(out), dir, ""); err != nil || got != "</ssd>\n</gone>\n<>\n<>\n" {

@@ -3,16 +3,17 @@
 package actual
 
 import (
-	"fmt"
+	"errors"
 	"io/fs"
 	"net/netip"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"muster/provision/base/section"
 	"muster/provision/internal/host/desired"
+	"muster/provision/onhost/diskroom"
 )
 
 // Facts is what a host was like when it was asked.
@@ -45,13 +46,16 @@ type Facts struct {
 	// SocketUnits has the service of each other process at a port of the member, by its PID.
 	SocketUnits  map[int]string
 	EnabledEtcds []EnabledEtcd
-	// SocketsUnknown says that the host cannot tell its sockets.
+	// SocketsUnknown says that the host cannot tell its sockets: it lacks ss, or CheckSockets has failed.
 	SocketsUnknown bool
 	Files          map[string]FileFact
 	// Free space in bytes of the file systems of "data", "programs" and
 	// "uploads".
 	Free map[string]int64
-	Data DataState
+	// Disks are the file systems of the data directory, of the directory of the record and of that of the scheduled snapshots, by
+	// these directories.
+	Disks map[string]diskroom.Disk `json:",omitempty"`
+	Data  DataState
 	// DataDiskBytes is the size of the file system of the data, and DataMount its mount point.
 	DataDiskBytes int64
 	DataMount     string
@@ -94,6 +98,8 @@ type Facts struct {
 	// wrong by ClockError either way.
 	ClockOffset time.Duration
 	ClockError  time.Duration
+	// Failed are the checks whose facts are unknown. No plan depends on them.
+	Failed []FailedCheck `json:"-"`
 }
 
 // FileFact is one file or directory on a host. A link has the type, mode and owner of
@@ -149,185 +155,23 @@ type Socket struct {
 	PID     int
 }
 
-// parseFacts reads the output of script, which ran between begin and end.
-func parseFacts(text string, begin, end time.Time) (Facts, error) {
-	f := Facts{Files: map[string]FileFact{}, Free: map[string]int64{}}
-	var clocks []time.Time
-	var resolution time.Duration
-	var fstab []string
-	rest := text
-	for rest != "" {
-		var line string
-		line, rest, _ = strings.Cut(rest, "\n")
-		kind, value, ok := strings.Cut(line, "|")
-		if !ok {
-			continue
-		}
-		var err error
-		switch kind {
-		case "clock":
-			var now time.Time
-			now, resolution, err = parseClock(value)
-			clocks = append(clocks, now)
-		case "file":
-			err = f.addFile(value)
-		case "free":
-			err = f.addFree(value)
-		case "record":
-			f.Record, err = parseRecord(value)
-		case "restoring":
-			f.Restoring, err = parseRestoring(value)
-		case "adoption":
-			f.Adoption, err = parseAdoption(value)
-		case "fstab":
-			fstab = append(fstab, value)
-		case "text":
-			file := f.Files[value]
-			file.Text, rest, _ = strings.Cut(rest, "\nend of text|"+value+"\n")
-			f.Files[value] = file
-		default:
-			f.addText(kind, value)
-		}
-		if err != nil {
-			return f, fmt.Errorf("line %q: %w", line, err)
-		}
+// Read takes over the output of unit_facts.
+func (u *UnitFact) Read(s section.Section) error {
+	if !strings.Contains(s.Output, "LoadState=") {
+		return errors.New("systemctl has printed no state")
 	}
-	f.sumLinks()
-	f.findMissingMount(fstab)
-	if len(clocks) != 2 {
-		return f, fmt.Errorf("the output is truncated: %d lines", strings.Count(text, "\n"))
+	for _, line := range s.Lines() {
+		u.set(line)
 	}
-	// The host read its clock for the first time after begin and for the
-	// last time before end: the offset lies between these two.
-	most, least := clocks[0].Sub(begin)+resolution, clocks[1].Sub(end)
-	f.ClockOffset, f.ClockError = (most+least)/2, (most-least)/2
-	return f, nil
-}
-
-// parseClock reads the output of date +%s%N. The date of busybox may have only seconds.
-func parseClock(text string) (now time.Time, resolution time.Duration, err error) {
-	const digitsOfSeconds = 10
-	text = strings.TrimRight(text, "%N")
-	n, err := strconv.ParseInt(text, 10, 64)
-	if len(text) == digitsOfSeconds {
-		return time.Unix(n, 0), time.Second, err
-	}
-	return time.Unix(0, n), 0, err
-}
-
-// sumLinks gives the links the checksums of the files that they lead to. The host reports those once.
-func (f *Facts) sumLinks() {
-	for name, file := range f.Files {
-		if file.Target == "" || file.SHA256 != "" {
-			continue
-		}
-		target := file.Target
-		if !path.IsAbs(target) {
-			target = path.Join(path.Dir(name), target)
-		}
-		file.SHA256 = f.Files[target].SHA256
-		f.Files[name] = file
-	}
-}
-
-func (f *Facts) addText(kind, value string) {
-	switch kind {
-	case "machine":
-		f.Machine = value
-	case "kernel":
-		f.Kernel = value
-	case "missing":
-		f.MissingTools = append(f.MissingTools, value)
-	case "network":
-		f.Network.add(value)
-	case "unresolved":
-		f.Unresolved = value
-	case "user":
-		f.HasUser = value != ""
-		fields := strings.Split(value, ":")
-		f.OwnUser = len(fields) > 4 && fields[4] == desired.AccountComment
-	case "group":
-		f.HasGroup = value != ""
-	case "unit":
-		f.Unit.Set(value)
-	case "kubelet":
-		f.Kubelet = value == "active"
-	case "runtime":
-		f.UnusableRuntime = value
-	case "image":
-		f.Images = append(f.Images, value)
-	case "timer":
-		f.Timer.Active = f.Timer.Active || value == "active"
-		f.Timer.Enabled = f.Timer.Enabled || value == "enabled"
-	case "socket":
-		if s, ok := parseSocket(value); ok {
-			f.Sockets = append(f.Sockets, s)
-		}
-	case "socket unit", "enabled etcd", "etcd listens":
-		f.addRival(kind, value)
-	case "earlier socket":
-		if s, ok := parseSocket(value); ok {
-			f.EarlierSockets = append(f.EarlierSockets, s)
-		}
-	case "sockets":
-		f.SocketsUnknown = true
-	case "link":
-		target, path, _ := strings.Cut(value, "|")
-		file := f.Files[path]
-		file.Target = target
-		f.Files[path] = file
-	case "sha256":
-		sum, path, _ := strings.Cut(value, "|")
-		file := f.Files[path]
-		file.SHA256 = sum
-		f.Files[path] = file
-	case "last-seen":
-		f.LastSeen = parseLastSeen(value)
-	case "operation":
-		f.addOperation(value)
-	case "restart":
-		f.RestartPending, f.Serving = true, parseEndpoints(value)
-	default:
-		f.addData(kind, value)
-		f.addSystem(kind, value)
-	}
-}
-
-func (f *Facts) addFile(value string) error {
-	fields := strings.SplitN(value, "|", 5)
-	if len(fields) != 5 {
-		return fmt.Errorf("%d fields, want 5", len(fields))
-	}
-	mode, err := strconv.ParseUint(fields[1], 8, 32)
-	if err != nil {
-		return err
-	}
-	file := f.Files[fields[4]]
-	file.Type, file.Mode, file.Owner, file.Group = fields[0], fs.FileMode(mode), fields[2], fields[3]
-	if file.Type == "regular empty file" {
-		file.Type = "regular file"
-	}
-	f.Files[fields[4]] = file
 	return nil
 }
 
-// addFree reads a name and the last line of df -Pk: file system, blocks, used,
-// available, capacity, mount point.
-func (f *Facts) addFree(value string) error {
-	fields := strings.Fields(value)
-	if len(fields) < 6 {
-		return nil // df could not tell
-	}
-	kib, err := strconv.ParseInt(fields[4], 10, 64)
-	f.Free[fields[0]] = kib << 10
-	if size, sizeErr := strconv.ParseInt(fields[2], 10, 64); sizeErr == nil && fields[0] == "data" {
-		f.DataDiskBytes = size << 10
-	}
-	return err
+func (p *parser) readTimer(s section.Section) {
+	p.Timer = TimerFact{Active: slices.Contains(s.Lines(), "ActiveState=active"), Enabled: slices.Contains(s.Lines(), "UnitFileState=enabled")}
 }
 
-// Set takes over one line of systemctl show: "Property=value".
-func (u *UnitFact) Set(property string) {
+// set takes over one line of systemctl show: "Property=value".
+func (u *UnitFact) set(property string) {
 	name, value, _ := strings.Cut(property, "=")
 	switch name {
 	case "LoadState":
@@ -349,6 +193,15 @@ func (u *UnitFact) Set(property string) {
 	case "NRestarts":
 		u.Restarts, _ = strconv.Atoi(value)
 	}
+}
+
+func socketsIn(s section.Section) (all []Socket) {
+	for _, line := range s.Lines() {
+		if socket, ok := parseSocket(line); ok {
+			all = append(all, socket)
+		}
+	}
+	return all
 }
 
 // parseSocket reads one line of ss -Hltnp: state, two queues, local and peer

@@ -2,64 +2,128 @@ package actual
 
 import (
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"muster/provision/base/section"
+	"muster/provision/hint"
+	"muster/provision/internal/host/desired"
+	"muster/provision/onhost/diskroom"
 )
 
-// answer is what factsScript prints on a Debian 12 host with a member, with
-// the parts that differ from host to host made short.
-const answer = `clock|1700000000500000000
-machine|x86_64
-kernel|Linux
-missing|flock
-systemd|systemd 252 (252.39-1~deb12u1)
-user|muster:x:998:998:made by muster:/var/lib/muster:/usr/sbin/nologin
-group|
-earlier socket|LISTEN 0 4096 10.0.0.1:2380 0.0.0.0:*
-unit|MainPID=815
-unit|Result=success
-unit|LoadState=loaded
-unit|ActiveState=activating
-unit|SubState=running
-unit|UnitFileState=enabled
-unit|NeedDaemonReload=yes
-unit|NRestarts=2
-socket|LISTEN 0 4096 127.0.0.1:2379 0.0.0.0:* users:(("musterd",pid=815,fd=9))
-socket|LISTEN 0 128 *:22 *:* users:(("sshd",pid=400,fd=3))
-socket|LISTEN 0 128 [::1]:631 [::]:*
-socket|LISTEN 0 4096 127.0.0.53%lo:53 0.0.0.0:* users:(("systemd-resolve",pid=99,fd=14))
-unit|MainPID=816
-unit|ActiveState=active
-file|directory|755|root|root|/etc/muster
-file|regular file|640|root|muster|/etc/muster/pki/server.key
-file|regular empty file|4755|root|root|/etc/empty|odd
-file|symbolic link|777|root|root|/usr/local/bin/etcdctl
-link|musterctl|/usr/local/bin/etcdctl
-sha256|e3b0c4|/etc/muster/pki/server.key
-free|data /dev/sda1 20509264 4433280 15008836 23% /
-free|programs
-text|/etc/systemd/system/musterd.service
+// answer is what the script prints on a Debian 12 host with a member, with the parts that differ from host to host made short.
+const answer = `@clock
+1700000000500000000
+@machine
+Linux x86_64
+@missing-tools
+flock
+@systemd
+systemd 252 (252.39-1~deb12u1)
+@user
+muster:x:998:998:made by muster:/var/lib/muster:/usr/sbin/nologin
+@group
+@earlier-sockets
+LISTEN 0 4096 10.0.0.1:2380 0.0.0.0:*
+@unit
+MainPID=815
+Result=success
+LoadState=loaded
+ActiveState=activating
+SubState=running
+UnitFileState=enabled
+NeedDaemonReload=yes
+NRestarts=2
+@sockets
+LISTEN 0 4096 127.0.0.1:2379 0.0.0.0:* users:(("musterd",pid=815,fd=9))
+LISTEN 0 128 *:22 *:* users:(("sshd",pid=400,fd=3))
+LISTEN 0 128 [::1]:631 [::]:*
+LISTEN 0 4096 127.0.0.53%lo:53 0.0.0.0:* users:(("systemd-resolve",pid=99,fd=14))
+@unit
+LoadState=loaded
+MainPID=816
+ActiveState=active
+@files
+directory|755|root|root|/etc/muster
+regular file|640|root|muster|/etc/muster/pki/server.key
+regular empty file|4755|root|root|/etc/empty|odd
+symbolic link|777|root|root|/usr/local/bin/etcdctl
+@link /usr/local/bin/etcdctl
+musterctl
+@checksums
+e3b0c4 */etc/muster/pki/server.key
+@text /etc/systemd/system/musterd.service
 [Unit]
-data|absent
-
-end of text|/etc/systemd/system/musterd.service
-data|filled
-sync|65536 bytes (66 kB, 64 KiB) copied, 0.016 s, 4.1 MB/s
-record|{"cluster":"prod","token":"t","member":"controller-0","dataDir":"/var/lib/muster","ca":"ab","clusterID":"c1"}
-restart|https://c:2379 http://m:2381
-clock|1700000000600000000
+@disks
+Filesystem 1024-blocks Used Available Capacity Mounted on
+/dev/sda1 20509264 4433280 15008836 23% /
+none - - - - /usr
+none - - - - /var/tmp
+none - - - - /etc
+@planned-mounts
+@data
+filled
+@sync
+65536 bytes (66 kB, 64 KiB) copied, 0.016 s, 4.1 MB/s
+@record
+{"cluster":"prod","token":"t","member":"controller-0","dataDir":"/var/lib/muster","ca":"ab","clusterID":"c1"}
+@restart
+https://c:2379 http://m:2381
+@clock
+1700000000600000000
 `
+
+// parseText takes sections with the mark @, and lets those with some names fail.
+func parseText(text string, begin, end time.Time, failing ...string) (Facts, error) {
+	sections := section.Mark("@").Parse(text, "")
+	for i, s := range sections {
+		if slices.Contains(failing, s.Name) {
+			sections[i].Output, sections[i].Err = "", &section.Failure{Command: "tool", Status: 1, Text: "it is broken"}
+		}
+	}
+	want := desired.Host{Name: "a", Member: desired.Member{DataDir: "/data"}, Paths: desired.Paths{Record: "/etc/cluster.json"}}
+	return parseFacts(want, sections, false, begin, end)
+}
+
+func TestFailedChecks(t *testing.T) {
+	lost := strings.Replace(answer, "filled", "absent", 1)
+	fresh, _, _ := strings.Cut(answer, "@record")
+	for name, c := range map[string]struct {
+		text, failing string
+		unread        bool
+	}{
+		"the unit":                          {answer, "unit", true},
+		"a side fact":                       {answer, "sockets", false},
+		"the disk of data that exists":      {answer, "disks", false},
+		"the disk may only be unmounted":    {lost, "disks", true},
+		"fstab may have another disk":       {lost, "planned-mounts", true},
+		"a new host lacks a required tool":  {fresh, "files", false},
+		"a new host has all required tools": {strings.Replace(fresh, "flock\n", "", 1), "files", true},
+	} {
+		f, err := parseText(c.text, time.Now(), time.Now(), c.failing)
+		if _, unread := errors.AsType[UnreadError](err); unread != c.unread {
+			t.Fatalf("%s: %v", name, err)
+		}
+		if !c.unread {
+			err = f.Failed[0].Err
+		}
+		if !strings.HasSuffix(err.Error(), "tool exited with status 1: it is broken") || hint.Of(err) == "" {
+			t.Errorf("%s: %v, with the hint %q", name, err, hint.Of(err))
+		}
+	}
+}
 
 func TestParseFacts(t *testing.T) {
 	begin := time.Unix(1700000000, 0)
-	got, err := parseFacts(answer, begin, begin.Add(200*time.Millisecond))
+	got, err := parseText(answer, begin, begin.Add(200*time.Millisecond))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,9 +142,12 @@ func TestParseFacts(t *testing.T) {
 			"/etc/muster/pki/server.key":          {Type: "regular file", Mode: 0o640, Owner: "root", Group: "muster", SHA256: "e3b0c4"},
 			"/etc/empty|odd":                      {Type: "regular file", Mode: 0o4755, Owner: "root", Group: "root"},
 			"/usr/local/bin/etcdctl":              {Type: "symbolic link", Mode: 0o777, Owner: "root", Group: "root", Target: "musterctl"},
-			"/etc/systemd/system/musterd.service": {Text: "[Unit]\ndata|absent\n"},
+			"/etc/systemd/system/musterd.service": {Text: "[Unit]\n"},
 		},
 		Free: map[string]int64{"data": 15008836 << 10}, Data: DataFilled, DataDiskBytes: 20509264 << 10, Sync: time.Millisecond,
+		DataMount: "/", Disks: map[string]diskroom.Disk{
+			"/data": {Source: "/dev/sda1", Mount: "/", Size: 20509264 << 10, Used: 4433280 << 10, Free: 15008836 << 10}, "/etc": {},
+		},
 		Record:         Record{Cluster: "prod", Token: "t", Member: "controller-0", DataDir: "/var/lib/muster", CA: "ab", ClusterID: "c1"},
 		RestartPending: true, Serving: Endpoints{"https://c:2379", "http://m:2381"},
 		ClockOffset: 450 * time.Millisecond, ClockError: 50 * time.Millisecond,
@@ -92,14 +159,13 @@ func TestParseFacts(t *testing.T) {
 
 func TestParseFactsRefuses(t *testing.T) {
 	for name, change := range map[string]func(string) string{
-		"an answer cut short":  func(s string) string { return s[:len(s)/2] },
-		"an unreadable clock":  func(s string) string { return strings.Replace(s, "clock|17", "clock|N", 1) },
-		"a foreign record":     func(s string) string { return strings.Replace(s, `{"cluster"`, `<html>`, 1) },
-		"an unreadable mode":   func(s string) string { return strings.Replace(s, "|640|", "|rw-|", 1) },
-		"an incomplete file":   func(s string) string { return strings.Replace(s, "|root|root|/etc/muster\n", "\n", 1) },
-		"an unreadable amount": func(s string) string { return strings.Replace(s, "15008836", "much", 1) },
+		"a unit without a state": func(s string) string { return strings.Replace(s, "LoadState=loaded", "", 1) },
+		"an unreadable clock":    func(s string) string { return strings.Replace(s, "clock\n17", "clock\nN", 1) },
+		"a foreign record":       func(s string) string { return strings.Replace(s, `{"cluster"`, `<html>`, 1) },
+		"an unreadable mode":     func(s string) string { return strings.Replace(s, "|640|", "|rw-|", 1) },
+		"an incomplete file":     func(s string) string { return strings.Replace(s, "|root|root|/etc/muster\n", "\n", 1) },
 	} {
-		if _, err := parseFacts(change(answer), time.Now(), time.Now()); err == nil {
+		if _, err := parseText(change(answer), time.Now(), time.Now()); err == nil {
 			t.Errorf("%s is accepted", name)
 		}
 	}
@@ -118,8 +184,8 @@ func TestClockOffset(t *testing.T) {
 		{-2990 * ms, -2810 * ms, 200 * time.Millisecond, -3 * time.Second, 10 * time.Millisecond},
 		{900 * ms, 950 * ms, 2 * time.Second, -75 * time.Millisecond, 975 * time.Millisecond},
 	} {
-		text := fmt.Sprintf("clock|%d\nclock|%d\n", begin.UnixNano()+test.first, begin.UnixNano()+test.last)
-		f, err := parseFacts(text, begin, begin.Add(test.took))
+		text := fmt.Sprintf("@clock\n%d\n@clock\n%d\n", begin.UnixNano()+test.first, begin.UnixNano()+test.last)
+		f, err := parseText(text, begin, begin.Add(test.took))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -145,15 +211,11 @@ func TestLinksHaveTheChecksumOfTheirFile(t *testing.T) {
 		}
 	}
 	names := []string{in("relative"), in("program"), in("absolute"), in("other"), in("broken")}
-	shell := exec.Command("sh", append([]string{"-uc", sayScript + "say clock 1\n" + filesScript + "say clock 2\n", "sh"}, names...)...)
-	answer, err := shell.CombinedOutput()
-	if err != nil {
-		t.Fatalf("%v\n%s", err, answer)
+	sections, err := section.RunLocally(t.Context(), "", filesScript, append(names, in("missing"))...)
+	if sums := sections.Get("checksums").Lines(); err != nil || len(sums) != 2 {
+		t.Errorf("want the checksums of 2 files: %q, %v", sums, err)
 	}
-	if n := strings.Count(string(answer), "sha256|"); n != 2 {
-		t.Errorf("%d files were read, want 2:\n%s", n, answer)
-	}
-	facts, err := parseFacts(string(answer), time.Now(), time.Now())
+	facts, err := parseFacts(desired.Host{}, sections, false, time.Now(), time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,12 +12,13 @@ import (
 
 	"muster/provision/internal/host/desired"
 	"muster/provision/internal/host/hostdata"
+	"muster/provision/internal/host/query"
 	"muster/provision/internal/host/supervisor"
 	"muster/provision/remote"
 )
 
 // script reads everything there is to know about a host in one round
-// trip, as "kind|value" lines. It changes nothing, but for the file that
+// trip, as the sections that readers lists. It changes nothing, but for the file that
 // measures how fast the disk is: that goes away again, and is not made where a
 // member has data or where nothing at all may be touched.
 //
@@ -25,7 +26,6 @@ import (
 // measure the disk, the container images asked for, then the paths of everything
 // the host should have. The functions of package supervisor go before it.
 var script = strings.NewReplacer(
-	"@sayScript@\n", sayScript,
 	"@rivalsScript@\n", rivalsScript,
 	"@filesScript@\n", filesScript,
 	"@systemScript@\n", systemScript,
@@ -36,16 +36,6 @@ var script = strings.NewReplacer(
 
 //go:embed scripts/gather.sh
 var gatherSource string
-
-const sayScript = `say() { printf '%s|%s\n' "$1" "$2"; }
-`
-
-// filesScript tells of the files, directories and links that its arguments name. It reads a large
-// file once, whatever the number of links to it.
-var filesScript = remote.ChecksumFunction + filesSource
-
-//go:embed scripts/files.sh
-var filesSource string
 
 // requiredTools are the commands a host must have beyond the shell's own.
 const requiredTools = "cat chmod chown date dd df flock getent grep groupadd gzip head install journalctl ln mktemp mv readlink rm sha256sum sleep stat sync systemctl systemd-analyze tail timeout useradd"
@@ -59,13 +49,17 @@ const podTools = " ps"
 const syncProbes = "16"
 
 // Gather asks a host about everything it should have. Without probe nothing on
-// the host is touched, and Facts.Sync stays 0.
+// the host is touched, and Facts.Sync stays 0. If a check fails on which a plan depends, the error is an UnreadError.
 func Gather(ctx context.Context, host *remote.Host, want desired.Host, probe bool) (Facts, error) {
 	tools, images, functions := requiredTools, "", supervisor.Functions(want)
 	functions += fmt.Sprintf("timer='%s' restoring='%s' adoption='%s' mark='%s' name='%s' guard='%s'\n", want.Paths.BackupTimer, want.Paths.Restoring, want.Paths.Adoption, want.Paths.RestartMark, hostName(want.Member.ClientURL), want.Paths.Guard)
 	functions += programVariables(want.Programs) + "ports='" + strings.Join(portsOf(want.Member), " ") + "'\n"
 	functions += "certificates='" + certificateDir(want) + "' operations='" + want.Paths.Operations + "'\n"
-	functions += "last_seen='" + want.Paths.LastSeen + "'\n"
+	snapshots := ""
+	if want.Backup != nil {
+		snapshots = want.Backup.Directory.Path
+	}
+	functions += "last_seen='" + want.Paths.LastSeen + "' snapshots='" + snapshots + "'\n"
 	if want.Units[0].IsPod() {
 		tools, images = tools+podTools, "all"
 		functions += hostdata.ImageFunctions
@@ -93,10 +87,10 @@ func Gather(ctx context.Context, host *remote.Host, want desired.Host, probe boo
 	if unit := want.Units[0]; unit.IsPod() {
 		args = append(args, unit.Manifest)
 	}
-	if want.Backup != nil {
-		args = append(args, want.Backup.Directory.Path)
+	if snapshots != "" {
+		args = append(args, snapshots)
 	}
-	facts, err := ask(ctx, host, want.Name, functions, script, args)
+	facts, err := ask(ctx, host, want, functions+dataFunctions, script, args)
 	if err == nil && want.Units[0].IsPod() && facts.Unit.NeedsReload { // a kubelet reloads by itself: it was given another one
 		facts.RestartPending = true
 	}
@@ -116,19 +110,15 @@ func hostName(text string) string {
 	return u.Hostname()
 }
 
-func ask(ctx context.Context, host *remote.Host, name, functions, script string, args []string) (Facts, error) {
-	begin := time.Now()
-	result, err := host.Run(ctx, remote.Command{
-		Label: "read the state of the host", Functions: functions, Script: script, Args: args, AsLogin: host.Privilege().Problem != "",
+func ask(ctx context.Context, host *remote.Host, want desired.Host, functions, script string, args []string) (Facts, error) {
+	begin, unprivileged := time.Now(), host.Privilege().Problem != ""
+	result, err := query.Run(ctx, host, remote.Command{
+		Label: "read the state of the host", Functions: functions, Script: script, Args: args, AsLogin: unprivileged,
 	})
 	if err != nil {
 		return Facts{}, err
 	}
-	facts, err := parseFacts(result.Stdout, begin, begin.Add(result.Elapsed))
-	if err != nil {
-		return Facts{}, fmt.Errorf("%s: read the state of the host: %w", name, err)
-	}
-	return facts, nil
+	return parseFacts(want, result.List, unprivileged, begin, begin.Add(result.Elapsed))
 }
 
 // GatherFiles asks a host about the files and directories it should have, and
@@ -141,6 +131,6 @@ func GatherFiles(ctx context.Context, host *remote.Host, want desired.Host) (Fac
 	for _, f := range want.Files {
 		args = append(args, f.Path)
 	}
-	clock := "say clock \"$(date +%s%N)\"\n"
-	return ask(ctx, host, want.Name, "", sayScript+clock+filesScript+clock, args)
+	const clock = "section clock; must date +%s%N\n"
+	return ask(ctx, host, want, "", clock+filesScript+clock, args)
 }

@@ -8,11 +8,12 @@ import (
 	"slices"
 	"strings"
 
+	"muster/provision/base/section"
 	"muster/provision/internal/host/desired"
 )
 
-// memoryScript prints five fields for each directory that must outlast a reboot: its mount options, its statfs, the
-// statfs of each tmpfs, that of each RAM disk, and the size of the memory. It needs the functions of systemScript.
+// memoryScript prints the size of the memory, the statfs of each tmpfs and RAM disk, and the mount options and the statfs of each
+// directory that must outlast a reboot. It needs the functions of systemScript.
 //
 //go:embed scripts/memory.sh
 var memoryScript string
@@ -37,8 +38,8 @@ type statfs struct {
 	free, available uint64
 }
 
-func parseStatfs(list string) (all []statfs) {
-	for text := range strings.SplitSeq(list, ",") {
+func statfsIn(lines section.Section) (all []statfs) {
+	for _, text := range lines.Lines() {
 		var s statfs
 		if _, err := fmt.Sscanf(text, "%x %d %d %d %d %d", &s.magic, &s.size.blockSize, &s.size.blocks, &s.size.inodes,
 			&s.free, &s.available); err == nil {
@@ -63,24 +64,38 @@ func (s statfs) looksLikeTmpfs(memTotal string) bool {
 	return s.size.blocks == s.size.inodes || math.Abs(float64(s.size.inodes)-usual) < tolerance*usual
 }
 
-// inMemory judges a line of memoryScript.
+// memory is what a host has in its memory.
+type memory struct {
+	// total is the line of /proc/meminfo.
+	total           string
+	tmpfs, ramDisks []statfs
+}
+
+func (p *parser) readStoredOn(s section.Section) {
+	switch inMemory := p.memory.holds(s); s.Subject {
+	case "data":
+		p.Restrictions.Data.InMemory = inMemory
+	case "certificates":
+		p.Restrictions.CertificatesInMemory = inMemory
+	case "record":
+		p.Restrictions.RecordInMemory = inMemory
+	}
+}
+
+// holds judges the mount options and the statfs of a directory.
 //
 // An overlay answers statfs with its own type, and with the size of its upper half. That identifies the upper half
 // better than the option upperdir, whose path is from the mount namespace of an initramfs or of a container's host.
-func inMemory(value string) bool {
-	fields := strings.Split(value, "|")
-	if len(fields) != 5 {
-		return false
+func (m memory) holds(dir section.Section) bool {
+	own := statfsIn(dir)
+	if len(own) == 0 { // the host's stat lacks some of the directives
+		return strings.Contains(dir.Output, ",type=tmpfs,") || strings.Contains(dir.Output, ",type=ramfs,")
 	}
-	own := parseStatfs(fields[1])
-	if len(own) == 0 { // the host's stat lacks -f
-		return strings.Contains(fields[0], ",type=tmpfs,") || strings.Contains(fields[0], ",type=ramfs,")
-	}
-	s, ramDisks := own[0], parseStatfs(fields[3])
+	s := own[0]
 	if s.magic != overlayMagic {
-		return s.isMemory() || slices.ContainsFunc(ramDisks, func(disk statfs) bool { return disk.magic == s.magic && disk.size == s.size })
+		return s.isMemory() || slices.ContainsFunc(m.ramDisks, func(disk statfs) bool { return disk.magic == s.magic && disk.size == s.size })
 	}
 	// A disk can be mounted over a tmpfs, and then answers for its mount point.
-	uppers := append(slices.DeleteFunc(parseStatfs(fields[2]), func(m statfs) bool { return !m.isMemory() }), ramDisks...)
-	return s.looksLikeTmpfs(fields[4]) || slices.ContainsFunc(uppers, func(upper statfs) bool { return upper.size == s.size })
+	uppers := append(slices.DeleteFunc(slices.Clone(m.tmpfs), func(t statfs) bool { return !t.isMemory() }), m.ramDisks...)
+	return s.looksLikeTmpfs(m.total) || slices.ContainsFunc(uppers, func(upper statfs) bool { return upper.size == s.size })
 }

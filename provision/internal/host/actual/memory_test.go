@@ -1,6 +1,9 @@
 package actual
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestWhatIsInMemory(t *testing.T) {
 	const (
@@ -24,7 +27,11 @@ func TestWhatIsInMemory(t *testing.T) {
 		"an overlay on a hidden disk":   {",,|" + overlay + disk + "|" + tmpfs + usual + ",|", false},
 		"its disk is on top of a tmpfs": {",,|" + overlay + disk + "|ef53" + disk + ",|", false},
 	} {
-		if got := inMemory(c.line + "|MemTotal:   80000 kB"); got != c.want {
+		fields := strings.Split(c.line, "|") // the options and the statfs of the directory, each tmpfs, each RAM disk
+		lines := strings.NewReplacer(",", "\n").Replace
+		text := "@memory\nMemTotal:   80000 kB\n@tmpfs\n" + lines(fields[2]) + "@ram-disks\n" + lines(fields[3]) +
+			"@stored-on record\n" + fields[0] + "\n" + fields[1]
+		if got := mustParse(t, text).Restrictions.RecordInMemory; got != c.want {
 			t.Errorf("%s: got %t", name, got)
 		}
 	}

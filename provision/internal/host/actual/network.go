@@ -3,9 +3,11 @@ package actual
 import (
 	"net/netip"
 	"strings"
+
+	"muster/provision/base/section"
 )
 
-// Network is the addresses of a host. It is empty if the host has no command ip.
+// Network is the addresses of a host. It is empty if the host has no command ip, or that has failed.
 type Network struct {
 	// Local are the addresses on which a program can listen.
 	Local []netip.Prefix
@@ -23,14 +25,30 @@ type InterfaceAddress struct {
 	IP        netip.Addr
 }
 
-const networkScript = `if command -v ip >/dev/null 2>&1; then
+// networkScript spares IPv6 on a host without such an address, whose kernel may lack the routing tables.
+const networkScript = `if command -v ip >/dev/null; then
+	section network
 	for family in -4 -6; do
-		ip $family -o addr show
-		ip $family route show table local
-		ip $family route show | grep ^default
-	done 2>/dev/null | while read -r line; do say network "$line"; done
+		[ $family = -4 ] || { [ -r /proc/net/if_inet6 ] && read -r _ </proc/net/if_inet6; } || continue
+		must ip $family -o addr show
+		must ip $family route show table local
+		must ip $family route show default
+	done
 fi
 `
+
+func (p *parser) readNetwork(s section.Section) {
+	for _, line := range s.Lines() {
+		p.Network.add(line)
+	}
+}
+
+// readAddress reads what getent knows of the member's host name.
+func (p *parser) readAddress(s section.Section) {
+	if s.Text() == "" {
+		p.Unresolved = s.Subject
+	}
+}
 
 // add takes over a line of networkScript.
 func (n *Network) add(line string) {

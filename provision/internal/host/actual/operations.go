@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"muster/provision/base/section"
 	"muster/provision/remote"
 )
 
@@ -45,11 +46,13 @@ func (o Operation) Store(file string, creates bool) remote.Command {
 	}
 }
 
-// addOperation skips a damaged line, which must not hide the state of the host.
-func (f *Facts) addOperation(line string) {
-	var o Operation
-	if json.Unmarshal([]byte(line), &o) == nil && o.ID != "" {
-		f.Operations = append(f.Operations, o)
+// readOperations skips a damaged line, which must not hide the state of the host.
+func (p *parser) readOperations(s section.Section) {
+	for _, line := range s.Lines() {
+		var o Operation
+		if json.Unmarshal([]byte(line), &o) == nil && o.ID != "" {
+			p.Operations = append(p.Operations, o)
+		}
 	}
 }
 

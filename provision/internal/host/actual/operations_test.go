@@ -5,7 +5,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 )
@@ -31,10 +30,7 @@ func TestRecordsAreBoundedAndMerged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var f Facts
-	for line := range strings.Lines("{damaged\n" + string(text)) {
-		f.addOperation(line)
-	}
+	f := mustParse(t, "@operations\n{damaged\n"+string(text))
 	lost := Operation{ID: fmt.Sprint("id", mostRecords+1), Result: Unfinished} // of a host that has missed the end
 	last := LastOperations(append([]Operation{lost}, f.Operations...))
 	if len(f.Operations) != mostRecords/2+3 || len(last) != operationsShown || last[0].Result != Unfinished || last[1].Result != "ok" ||

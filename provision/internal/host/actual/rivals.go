@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"muster/provision/base/section"
 	"muster/provision/internal/host/desired"
 )
 
@@ -35,27 +36,27 @@ func portsOf(m desired.Member) (ports []string) {
 
 var portInURL = regexp.MustCompile(`://(?:\[[^]]*]|[^:,]*):(\d+)`)
 
-// addRival takes over a line of rivalsScript.
-func (f *Facts) addRival(kind, value string) {
-	switch kind {
-	case "socket unit":
-		number, unit, _ := strings.Cut(value, " ")
-		if f.SocketUnits == nil {
-			f.SocketUnits = map[int]string{}
+func (p *parser) readSocketUnit(s section.Section) {
+	pid, err := strconv.Atoi(s.Subject)
+	if err == nil && s.Text() != "" {
+		if p.SocketUnits == nil {
+			p.SocketUnits = map[int]string{}
 		}
-		if pid, err := strconv.Atoi(number); err == nil {
-			f.SocketUnits[pid] = unit
-		}
-	case "enabled etcd":
-		f.EnabledEtcds = append(f.EnabledEtcds, EnabledEtcd{Unit: value})
-	case "etcd listens":
-		etcd := &f.EnabledEtcds[len(f.EnabledEtcds)-1]
+		p.SocketUnits[pid] = s.Text()
+	}
+}
+
+// readEnabledEtcd reads the settings with which a unit lets its etcd listen.
+func (p *parser) readEnabledEtcd(s section.Section) {
+	etcd := EnabledEtcd{Unit: s.Subject}
+	for _, setting := range s.Lines() {
 		ports := &etcd.ClientPorts
-		if strings.EqualFold(value[len("listen-"):len("listen-peer")], "peer") {
+		if strings.EqualFold(setting[len("listen-"):len("listen-peer")], "peer") {
 			ports = &etcd.PeerPorts
 		}
-		for _, match := range portInURL.FindAllStringSubmatch(value, -1) {
+		for _, match := range portInURL.FindAllStringSubmatch(setting, -1) {
 			*ports = append(*ports, match[1])
 		}
 	}
+	p.EnabledEtcds = append(p.EnabledEtcds, etcd)
 }

@@ -3,9 +3,11 @@ package actual
 import (
 	_ "embed"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
+	"muster/provision/base/section"
 	"muster/provision/internal/host/desired"
 )
 
@@ -62,50 +64,59 @@ var systemScript = strings.NewReplacer(
 //go:embed scripts/system.sh
 var systemSource string
 
-// addSystem takes over a line of systemScript.
-func (f *Facts) addSystem(kind, value string) {
-	r := &f.Restrictions
-	switch kind {
-	case "systemd": // "systemd 252 (252.39-1~deb12u1)"
-		if fields := strings.Fields(value); len(fields) > 1 {
-			f.Systemd, _ = strconv.Atoi(fields[1])
-		}
-		if f.Systemd < desired.SystemdComplete {
-			f.System.OldSystemd = f.Systemd
-		}
-	case "program directory":
-		f.System.ProgramDir = value
-	case "other tool":
-		f.OtherTools = append(f.OtherTools, value)
-	case "identity":
-		f.Identity = value
-	case "programs allow":
-		r.Programs = parseDirRestrictions(value)
-	case "data allows":
-		r.Data = parseDirRestrictions(value)
-	case "config allows":
-		r.Config = parseDirRestrictions(value)
-	case "data is on":
-		r.Data.InMemory = inMemory(value)
-	case "certificates are on":
-		r.CertificatesInMemory = inMemory(value)
-	case "record is on":
-		r.RecordInMemory = inMemory(value)
-	case "temporary directory":
-		r.TempDir = value
-	case "tool directory":
-		r.ToolDir = value
-	case "fapolicyd":
-		r.Fapolicyd.Enforces = r.Fapolicyd.Enforces || value == "enforces"
-		r.Fapolicyd.Integrity = r.Fapolicyd.Integrity || value == "integrity"
-		r.Fapolicyd.Allowed = r.Fapolicyd.Allowed || value == "allowed"
-	case "trusted":
-		r.Fapolicyd.Trusted = append(r.Fapolicyd.Trusted, value)
+// readSystemd reads "systemd 252 (252.39-1~deb12u1)".
+func (p *parser) readSystemd(s section.Section) {
+	if fields := strings.Fields(s.Output); len(fields) > 1 {
+		p.Systemd, _ = strconv.Atoi(fields[1])
+	}
+	if p.Systemd < desired.SystemdComplete {
+		p.System.OldSystemd = p.Systemd
 	}
 }
 
-func parseDirRestrictions(value string) DirRestrictions {
-	options, closed, _ := strings.Cut(value, "|")
-	readOnly := strings.Contains(options, ",ro,") || strings.Contains(options, ",emergency_ro,") // ext4 after an error, since Linux 6.15
-	return DirRestrictions{ReadOnly: readOnly, NoExec: strings.Contains(options, ",noexec,"), Closed: closed}
+// readFapolicyd reads the words of the script, and the trust entries of the program: path, size and checksum.
+func (p *parser) readFapolicyd(s section.Section) {
+	lines := s.Lines()
+	f := Fapolicyd{
+		Enforces: slices.Contains(lines, "enforces"), Integrity: slices.Contains(lines, "integrity"), Allowed: slices.Contains(lines, "allowed"),
+	}
+	for _, line := range lines {
+		if fields := strings.Fields(line); len(fields) == 3 {
+			f.Trusted = append(f.Trusted, fields[2])
+		}
+	}
+	p.Restrictions.Fapolicyd = f
+}
+
+// readRestrictions reads the options and the point of a mount, and then the directories of a path from the inside out.
+func (p *parser) readRestrictions(s section.Section) {
+	mount, dirs, _ := strings.Cut(s.Output, "\n")
+	options, point, _ := strings.Cut(mount, " ")
+	r := DirRestrictions{
+		ReadOnly: strings.Contains(options, ",ro,") || strings.Contains(options, ",emergency_ro,"), // ext4 after an error, since Linux 6.15
+		NoExec:   strings.Contains(options, ",noexec,"), Closed: firstClosed(dirs, p.want.Account),
+	}
+	switch s.Subject {
+	case "programs":
+		p.Restrictions.Programs = r
+	case "data":
+		p.Restrictions.Data, p.listedMount = r, point
+	case "config":
+		p.Restrictions.Config = r
+	}
+}
+
+// firstClosed reads lines of owner, group, mode and name.
+func firstClosed(dirs string, account desired.Account) string {
+	for line := range strings.Lines(dirs) {
+		fields := strings.SplitN(strings.TrimSpace(line), " ", 4)
+		if len(fields) != 4 || fields[0] == account.User || fields[1] == account.Group {
+			continue
+		}
+		const othersMayEnter = 0o001
+		if mode, err := strconv.ParseUint(fields[2], 8, 32); err == nil && mode&othersMayEnter == 0 {
+			return fields[3]
+		}
+	}
+	return ""
 }

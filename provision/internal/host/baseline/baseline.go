@@ -3,6 +3,7 @@
 package baseline
 
 import (
+	"cmp"
 	"context"
 	_ "embed"
 	"regexp"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"muster/provision/internal/host/hostdata"
+	"muster/provision/internal/host/query"
 	"muster/provision/remote"
 )
 
@@ -61,15 +63,22 @@ func Take(ctx context.Context, host *remote.Host, cluster string, owners []strin
 	const limit = 10 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, host.Limit(limit))
 	defer cancel()
-	result, err := host.Run(ctx, remote.Command{
-		Label: "record the state of the machine", Functions: hostdata.APIServerUnitsFunction, Script: script,
+	const label = "record the state of the machine"
+	result, err := query.Run(ctx, host, remote.Command{
+		Label: label, Functions: hostdata.APIServerUnitsFunction, Script: script,
 		Args: append([]string{string(mode), HostFile(cluster)}, owners...),
 	})
 	if err != nil {
 		return now, kept, err
 	}
-	present, earlier, _ := strings.Cut(result.Stdout, "\nkept\n")
-	return parse(present), parse(earlier), nil
+	if result.Get("now").Err != nil && mode != Read {
+		// The script cannot see the failure, and has kept a picture with a gap. Later runs would report its items as new.
+		_, err = host.Run(ctx, remote.Command{Label: "remove an incomplete baseline", Script: `rm -f -- "$1"`, Args: []string{HostFile(cluster)}})
+	}
+	if err = cmp.Or(query.Explain(host.Name(), label, result.Err()), err); err != nil {
+		return now, kept, err
+	}
+	return parse(result.Get("now").Output), parse(result.Get("kept").Output), nil
 }
 
 func parse(text string) (p Picture) {

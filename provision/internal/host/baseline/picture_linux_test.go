@@ -1,13 +1,15 @@
 package baseline
 
 import (
+	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"muster/provision/base/section"
 )
 
 func TestScriptShowsChangesAndNoSecret(t *testing.T) {
@@ -21,14 +23,13 @@ func TestScriptShowsChangesAndNoSecret(t *testing.T) {
 	take := func() Picture {
 		t.Helper()
 		const machine = `apiserver_units() { :; }; systemctl() { :; }; ip() { [ "$*" != "-o -4 route show" ] || cat routes; }` + "\n"
-		cmd := exec.Command("sh", "-c", machine+script, "sh", "keep", "kept", dir+"/api.yaml")
-		cmd.Dir = dir
-		out, err := cmd.CombinedOutput()
+		sections, err := section.RunLocally(t.Context(), machine, `cd "$1" && shift || exit`+"\n"+script, dir, "keep", "kept", dir+"/api.yaml")
 		kept, unread := os.ReadFile(dir + "/kept")
-		if err != nil || unread != nil || strings.Contains(string(out)+string(kept), "sesame") {
-			t.Fatalf("%v, %v:\n%s", err, unread, out)
+		out := sections.Get("now").Output
+		if err := errors.Join(err, sections.Err(), unread); err != nil || strings.Contains(out+string(kept), "sesame") {
+			t.Fatalf("%v:\n%s", err, out)
 		}
-		return parse(string(out))
+		return parse(out)
 	}
 	const same = "- --key-file=DIR/key\n- --ca-file DIR/ca\n- --etcd-servers=https://u:sesame@a\n- --client-secret=/sesame\n- \"--note=open sesame\"\n"
 	write("api.yaml", same+"- --port=1\n- --word=sesame\n- --gone\n")

@@ -4,6 +4,7 @@ import (
 	"path"
 	"strings"
 
+	"muster/provision/base/section"
 	"muster/provision/remote"
 )
 
@@ -61,46 +62,42 @@ func RemoveWorking(dir string) remote.Command {
 
 // workingScript also finds the directories of ArchivePrefix. Every user can create such a name, with any text in it.
 const workingScript = `for file in "$@"; do
-	[ ! -e "$file" ] || printf '%s\n' "$file"
+	[ ! -e "$file" ] || section working "$file"
 done
 for dir in ` + ArchivePrefix + `*; do
 	case ${dir#` + ArchivePrefix + `} in *[!A-Z2-7]*) continue ;; esac
-	[ "$(stat -c %u "$dir")" != 0 ] || printf '%s\n' "$dir"
+	[ "$(if_exists stat -c %u "$dir")" != 0 ] || section working "$dir"
 done`
 
-// ListWorking returns the command that prints the working files that exist, one on each line.
+// ListWorking returns the query whose sections have the working files that exist as their subjects.
 func ListWorking(candidates []string) remote.Command {
 	return remote.Command{Label: "look for working files", Script: workingScript, Args: candidates}
 }
 
 // otherScript takes pairs of a directory and the ID of a member.
-const otherScript = `is_of() { grep -qsF -e "\"member\": \"$2\"" "$1/member.json"; }
+const otherScript = `is_of() { [ -e "$1/member.json" ] && search -qF -e "\"member\": \"$2\"" "$1/member.json"; }
 while [ $# -gt 0 ]; do
-	if [ "$(cat "$1/` + CopyMark + `" 2>/dev/null)" = "$2" ] || is_of "$1" "$2" || is_of "$1/.muster-moving" "$2"; then
-		if [ "$(mount_of "$1")" = "$(readlink -f "$1")" ]; then echo "mount $1"; else echo "directory $1"; fi
-		list_aside "$1" | while read -r copy; do echo "directory $copy"; done
+	if [ "$(if_exists cat "$1/` + CopyMark + `")" = "$2" ] || is_of "$1" "$2" || is_of "$1/.muster-moving" "$2"; then
+		if is_mount_point "$1"; then section mount "$1"; else section directory "$1"; fi
+		each_aside "$1" section directory
 	elif [ -d "$1/member/snap" ]; then
-		echo "etcd $1"
+		section etcd "$1"
 	fi
 	shift 2
 done`
 
-// ListOthers returns the command that examines the directories of an interrupted move. ParseOthers reads its output.
+// ListOthers returns the query that examines the directories of an interrupted move. ParseOthers reads its sections.
 func ListOthers(dirsAndMembers []string) remote.Command {
 	return remote.Command{Label: "look for data in other directories", Functions: LookFunctions, Script: otherScript, Args: dirsAndMembers}
 }
 
 // ParseOthers returns the directories that have data of the member, and those with data of an etcd,
 // which does not say whose it is.
-func ParseOthers(output string) (own []Dir, unknown []string) {
-	for line := range strings.Lines(output) {
-		if kind, dir, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " "); kind == "etcd" {
-			unknown = append(unknown, dir)
-		} else {
-			own = append(own, Dir{dir, kind == "mount"})
-		}
+func ParseOthers(sections section.List) (own []Dir, unknown []string) {
+	for _, s := range sections.Named("mount", "directory") {
+		own = append(own, Dir{s.Subject, s.Name == "mount"})
 	}
-	return own, unknown
+	return own, sections.Named("etcd").Subjects()
 }
 
 // MovedFrom returns the ID of the member in the name of replaced data, and the directories that the

@@ -4,16 +4,18 @@ import (
 	_ "embed"
 	"strings"
 
+	"muster/provision/base/section"
 	"muster/provision/remote"
 )
 
 // LookFunctions are shell functions that change nothing.
 //
-//	is_data PATH      whether an entry of a data directory exists and is data
-//	has_data DIR      whether a data directory has such an entry
-//	list_aside DIR    the data that was moved aside, a path on each line
-//	mount_of PATH     the mount point of the file system that has the path, or would have it
-var LookFunctions = strings.NewReplacer(
+//	is_data PATH               whether an entry of a data directory exists and is data
+//	has_data DIR               whether a data directory has such an entry
+//	each_aside DIR COMMAND...  runs a command with each path of the data that was moved aside
+//	mount_of PATH              the mount point of the file system that has the path, or would have it
+//	is_mount_point DIR         whether that is the directory itself
+var LookFunctions = section.Functions + strings.NewReplacer(
 	"@CopyMark@", CopyMark,
 	"@ReplacedMark@", ReplacedMark,
 	"@RestoreMark@", RestoreMark,

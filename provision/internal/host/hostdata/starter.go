@@ -1,6 +1,10 @@
 package hostdata
 
-import _ "embed"
+import (
+	_ "embed"
+
+	"muster/provision/base/section"
+)
 
 // What process_starter prints first. For root outside any container, without a unit, it prints "root".
 const (
@@ -28,13 +32,14 @@ const (
 // cgroupsPerQOS only the mount of the termination log has the UID; a pod can add mounts, but not remove that one.
 //
 // A user's process also has the real ID of root while a setuid program asks for a password.
-//
+var StarterFunctions = section.Functions + starterSource
+
 //go:embed scripts/starter.sh
-var StarterFunctions string
+var starterSource string
 
 // APIServerUnitsFunction prints the names of the services that start a kube-apiserver. Only root can write their files.
-const APIServerUnitsFunction = `apiserver_units() {
-	grep -lsE -e '--etcd-(servers|cafile)|^ExecStart=[^ ]*/kube-apiserver' ` +
+var APIServerUnitsFunction = section.Functions + `apiserver_units() {
+	answers 1,2 grep -lsE -e '--etcd-(servers|cafile)|^ExecStart=[^ ]*/kube-apiserver' ` +
 	`/etc/systemd/system/*.service /usr/lib/systemd/system/kube*.service |
 		while read -r file; do
 			case $file in *@.service) ;; /etc/*) echo "${file##*/}" ;; *) [ -e "/etc/systemd/system/${file##*/}" ] || echo "${file##*/}" ;; esac

@@ -3,6 +3,7 @@ package hostdata
 import (
 	_ "embed"
 
+	"muster/provision/base/section"
 	"muster/provision/remote"
 )
 
@@ -19,9 +20,10 @@ import (
 // GuardFunction is the shell function guard_target DIR LINK, which prints where the link should lead.
 // The files are those by which musterd and etcd decide that they are not new. If neither exists,
 // the link stays as it is: what is left of the data must not pass for all of it.
-//
+var GuardFunction = section.Functions + guardSource
+
 //go:embed scripts/guard.sh
-var GuardFunction string
+var guardSource string
 
 const setGuardScript = `set -eu
 new=${2%/*}/.muster-new-${2##*/}

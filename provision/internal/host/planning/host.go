@@ -174,7 +174,7 @@ func (c *comparison) image() {
 	if c.Want.Image == "" {
 		return
 	}
-	if !slices.Contains(c.Have.Images, c.Want.Image) {
+	if c.Have.LacksImage(c.Want.Image, c.Want.Units[0].Path) {
 		c.add(plan.ImportImage, plan.Create, plan.Image, c.Want.Image)
 	}
 	for _, have := range c.Have.Images {

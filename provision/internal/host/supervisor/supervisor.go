@@ -1,7 +1,7 @@
 // Package supervisor holds the shell functions by which a host's member is started,
 // stopped and looked at: with systemd, or with the kubelet of its node. Scripts
 // call the functions and need not know which. The names of variables that begin
-// with unit_ or process_ are theirs.
+// with unit_ or process_ are theirs. Those that only read report failures as package section describes.
 //
 //	unit_facts        properties as "systemctl show" prints them
 //	unit_start        has the member started, and does not wait
@@ -17,6 +17,7 @@ import (
 	_ "embed"
 	"strings"
 
+	"muster/provision/base/section"
 	"muster/provision/internal/host/desired"
 	"muster/provision/internal/host/hostdata"
 )
@@ -26,7 +27,7 @@ import (
 func Functions(want desired.Host) string {
 	unit := want.Units[0]
 	if !unit.IsPod() {
-		return assign("unit_name", unit.Name) + systemd
+		return assign("unit_name", unit.Name) + section.Functions + systemd
 	}
 	return assign("unit_file", unit.Path) + assign("unit_manifest", unit.Manifest) + assign("unit_data", want.Member.DataDir) + PodFunctions + kubelet
 }

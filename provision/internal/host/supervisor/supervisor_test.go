@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/provision/base/section"
 	"muster/provision/internal/host/desired"
 	"muster/provision/internal/host/hostdata"
 	"muster/provision/test/support/testenv"
@@ -21,7 +22,7 @@ import (
 // script may have named its variables, they go on.
 func TestFunctionsKeepTheirNames(t *testing.T) {
 	for name, host := range hosts(t.TempDir()) {
-		text := Functions(host) + hostdata.ImageFunctions
+		text := strings.ReplaceAll(Functions(host)+hostdata.ImageFunctions, section.Functions, "")
 		for _, m := range regexp.MustCompile(`(?m)^([a-z_]+)=|^([a-z_]+)\(\)`).FindAllStringSubmatch(text, -1) {
 			if set := m[1] + m[2]; !strings.HasPrefix(set, "unit_") && !strings.HasPrefix(set, "image_") && !strings.HasPrefix(set, "process_") {
 				t.Errorf("%s: %s is set outside a function", name, set)

@@ -16,6 +16,7 @@ import (
 	"muster/provision/internal/etcd/etcdconfig"
 	"muster/provision/internal/host/actual"
 	"muster/provision/internal/host/hostdata"
+	"muster/provision/internal/host/query"
 	"muster/provision/internal/step/kube"
 	"muster/provision/internal/step/oldetcd"
 	"muster/provision/inventory"
@@ -59,14 +60,15 @@ type Old struct {
 
 // oldScript looks at the data directory and at the CA $2.
 const oldScript = `datadir=$1
-printf 'mount|%s\n' "$(mount_of "$datadir")"
-[ -d "$datadir" ] && printf 'owner|%s\ndirectory|%s\n' "$(stat -L -c '%U:%G' -- "$datadir")" "$(readlink -f "$datadir")"
-[ -d "$datadir" ] && printf 'ids|%s\n' "$(stat -L -c '%u:%g' -- "$datadir" 2>/dev/null)"
-[ -d "$datadir/member" ] && [ -n "$(ls -A "$datadir/member")" ] && echo 'data|filled'
-[ -f "$2" ] && printf 'ca|%s\n' "$(readlink -f "$2")"
-[ -f ` + kube.APIServerManifest + ` ] && echo 'control plane|yes'
-exit 0
-`
+section mount; mount_of "$datadir"
+if [ -d "$datadir" ]; then
+	section owner; must stat -L -c '%U:%G' -- "$datadir"
+	section ids; must stat -L -c '%u:%g' -- "$datadir"
+	section directory; must readlink -f "$datadir"
+fi
+if [ -d "$datadir/member" ]; then section data; must ls -A "$datadir/member"; fi
+if [ -f "$2" ]; then section ca; must readlink -f "$2"; fi
+[ ! -f ` + kube.APIServerManifest + ` ] || section control-plane`
 
 // FindOld finds the etcd of a host. Without one the error is, or wraps,
 // oldetcd.ErrNothing. It only reads.
@@ -76,27 +78,25 @@ func FindOld(ctx context.Context, h *engine.Host) (*Old, error) {
 		return nil, fmt.Errorf("%s: %w", h.Name, err)
 	}
 	o := &Old{Etcd: seen.Etcd, Unit: seen.Unit, seen: seen, namedDir: seen.DataDir()}
-	result, err := h.Remote.Run(ctx, remote.Command{Label: "read the data directory of etcd", Functions: hostdata.LookFunctions, Script: oldScript, Args: []string{o.DataDir(), o.CA()}})
+	sections, err := query.All(ctx, h.Remote, remote.Command{
+		Label: "read the data directory of etcd", Functions: hostdata.LookFunctions, Script: oldScript, Args: []string{o.DataDir(), o.CA()},
+	})
 	if err != nil {
 		return nil, err
 	}
-	told := map[string]string{}
-	for line := range strings.SplitSeq(result.Stdout, "\n") {
-		kind, value, _ := strings.Cut(line, "|")
-		told[kind] = value
-	}
-	o.Owner, o.Mount, o.HasData, o.ControlPlane = told["owner"], told["mount"], told["data"] != "", told["control plane"] != ""
+	told := func(name string) string { return sections.Get(name).Text() }
+	o.Owner, o.Mount, o.HasData, o.ControlPlane = told("owner"), told("mount"), told("data") != "", sections.Has("control-plane")
 	if strings.Contains(o.Owner, "UNKNOWN") {
-		o.Owner = told["ids"]
+		o.Owner = told("ids")
 	}
-	o.Flags["data-dir"] = cmp.Or(told["directory"], o.DataDir())
+	o.Flags["data-dir"] = cmp.Or(told("directory"), o.DataDir())
 	if o.Resources, err = oldetcd.Resources(ctx, h, o.Unit, o.Source); err != nil {
 		return nil, err
 	}
 	if !strings.HasPrefix(o.ClientURL(), "https:") {
 		return o, nil
 	}
-	linked := oldetcd.Etcd{Flags: map[string]string{"trusted-ca-file": told["ca"]}}
+	linked := oldetcd.Etcd{Flags: map[string]string{"trusted-ca-file": told("ca")}}
 	o.keyFiles = append(o.CAKeys(), linked.CAKeys()...)
 	return o, o.readCertificates(ctx, h)
 }

@@ -12,6 +12,7 @@ import (
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/actual"
 	"muster/provision/internal/host/hostdata"
+	"muster/provision/internal/host/query"
 	"muster/provision/internal/operation/restore"
 	"muster/provision/internal/step/oldetcd"
 	"muster/provision/internal/workstation"
@@ -153,10 +154,11 @@ func (a transfer) restoreOldData(ctx context.Context, h *engine.Host) error {
 // oldDataDir looks at the data directory of the old member, of which the facts say nothing.
 func oldDataDir(ctx context.Context, h *engine.Host) (hostdata.Dir, error) {
 	dir := h.Facts.Adoption.DataDir
-	result, err := h.Remote.Run(ctx, remote.Command{
-		Label: "look for the disk of " + dir, Functions: hostdata.LookFunctions, Script: `[ "$(mount_of "$1")" != "$(readlink -f "$1")" ] || echo yes`, Args: []string{dir},
+	sections, err := query.All(ctx, h.Remote, remote.Command{
+		Label: "look for the disk of " + dir, Functions: hostdata.LookFunctions, Args: []string{dir},
+		Script: `if [ -d "$1" ] && is_mount_point "$1"; then section mount-point; fi`,
 	})
-	return hostdata.Dir{Path: dir, MountPoint: result.Stdout != ""}, err
+	return hostdata.Dir{Path: dir, MountPoint: sections.Has("mount-point")}, err
 }
 
 // oldName is the name of the host's old member.

@@ -13,6 +13,7 @@ import (
 	"muster/provision/internal/host/desired"
 	"muster/provision/internal/host/hostdata"
 	"muster/provision/internal/host/planning"
+	"muster/provision/internal/host/query"
 	"muster/provision/internal/step/switchover"
 	"muster/provision/inventory"
 	"muster/provision/remote"
@@ -43,12 +44,12 @@ func (r *Removal) findLeftovers(ctx context.Context, h *engine.Host) (l leftover
 	candidates := append(switchover.Files(h), h.Want.Paths.Environment, h.Want.Paths.Restoring)
 	dirs := []string{h.Want.Member.DataDir}
 	if others := otherDirectories(h); len(others) > 0 {
-		result, err := h.Remote.Run(ctx, hostdata.ListOthers(others))
+		sections, err := query.All(ctx, h.Remote, hostdata.ListOthers(others))
 		if err != nil {
 			return l, err
 		}
 		var unknown []string
-		l.moved, unknown = hostdata.ParseOthers(result.Stdout)
+		l.moved, unknown = hostdata.ParseOthers(sections)
 		for _, dir := range unknown {
 			l.kept = append(l.kept, hostdata.Kept{Host: h.Name, Path: dir, What: "data of an etcd in a former data directory; check whose it is"})
 		}
@@ -62,11 +63,11 @@ func (r *Removal) findLeftovers(ctx context.Context, h *engine.Host) (l leftover
 	for _, dir := range dirs {
 		candidates = append(candidates, hostdata.WorkingFiles(dir)...)
 	}
-	result, err := h.Remote.Run(ctx, hostdata.ListWorking(unique(candidates)))
+	working, err := query.All(ctx, h.Remote, hostdata.ListWorking(unique(candidates)))
 	if err != nil {
 		return l, err
 	}
-	l.working = lines(result.Stdout)
+	l.working = working.Subjects()
 	for _, dir := range r.snapshotDirectories(h) {
 		r.findSnapshots(ctx, h, dir, &l)
 	}
@@ -182,11 +183,11 @@ func adoptedData(ctx context.Context, h *engine.Host) (kept []hostdata.Kept, err
 	if len(dirs) == 0 {
 		return nil, nil
 	}
-	result, err := h.Remote.Run(ctx, remote.Command{
+	found, err := query.All(ctx, h.Remote, remote.Command{
 		Label: "look for the data of the old etcd", Functions: hostdata.LookFunctions, Args: dirs,
-		Script: `for dir in "$@"; do if has_data "$dir"; then printf '%s\n' "$dir"; fi; list_aside "$dir"; done`,
+		Script: `for dir in "$@"; do if has_data "$dir"; then section data "$dir"; fi; each_aside "$dir" section data; done`,
 	})
-	for _, dir := range lines(result.Stdout) {
+	for _, dir := range found.Subjects() {
 		kept = append(kept, hostdata.Kept{Host: h.Name, Path: dir, What: "data of the etcd that was adopted", Delete: deletion(h, "rm", "-rf", dir)})
 	}
 	return kept, err

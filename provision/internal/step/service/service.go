@@ -9,6 +9,7 @@ import (
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/actual"
 	"muster/provision/internal/host/hostdata"
+	"muster/provision/internal/host/query"
 	"muster/provision/internal/host/supervisor"
 	"muster/provision/remote"
 )
@@ -96,18 +97,16 @@ func isStopped(u actual.UnitFact) bool {
 
 // State reads the state of the unit.
 func State(ctx context.Context, h *engine.Host) (actual.UnitFact, error) {
-	result, err := h.Remote.Run(ctx, remote.Command{
+	sections, err := query.All(ctx, h.Remote, remote.Command{
 		Label:     "read the state of " + h.Unit().Title(),
-		Functions: supervisor.Functions(h.Want), Script: "unit_facts",
+		Functions: supervisor.Functions(h.Want), Script: "section unit; unit_facts",
 	})
 	if err != nil {
 		return actual.UnitFact{}, err
 	}
 	var u actual.UnitFact
-	for _, line := range strings.Split(result.Stdout, "\n") {
-		u.Set(line)
-	}
-	return u, nil
+	err = u.Read(sections.Get("unit"))
+	return u, query.Explain(h.Name, "read the state of "+h.Unit().Title(), err)
 }
 
 // journalLines is the number of lines that explain a failure.

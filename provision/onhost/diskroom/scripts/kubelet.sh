@@ -1,7 +1,8 @@
 image_flags() {
-	kubelets=$(ps -C kubelet -o pid=,args= 2>/dev/null) || kubelets=
-	{ [ -n "$kubelets" ] && printf '%s\n' "$kubelets" | grep "^ *$(systemctl show -p MainPID --value kubelet 2>/dev/null) "; } ||
-		cat /var/lib/kubelet/kubeadm-flags.env 2>/dev/null
+	kubelets=
+	! command -v ps >/dev/null || kubelets=$(answers 1 ps -C kubelet -o pid=,args=) || kubelets=
+	{ [ -n "$kubelets" ] && printf '%s\n' "$kubelets" | search "^ *$(must systemctl show -p MainPID --value kubelet) "; } ||
+		if_exists cat /var/lib/kubelet/kubeadm-flags.env
 }
 image_settings() (
 	config=/var/lib/kubelet/config.yaml dropins='' last=''
@@ -17,7 +18,7 @@ image_settings() (
 	done
 	[ -z "$dropins" ] || image_dropins "$dropins"
 )
-image_document() { ! cat "$1" 2>/dev/null || printf '\n%s\n' ---; }
+image_document() { [ ! -e "$1" ] || ! must cat "$1" || printf '\n%s\n' ---; }
 image_dropins() (
 	for entry in "$1"/*; do
 		if [ -d "$entry" ] && [ ! -L "$entry" ]; then
@@ -28,7 +29,7 @@ image_dropins() (
 	done
 )
 image_root() (
-	root=$(echo "$1" | grep -oE -e '--root-dir[= ][^ "]+' | tail -n 1)
+	root=$(echo "$1" | search -oE -e '--root-dir[= ][^ "]+' | must tail -n 1)
 	root=${root#--root-dir?}
 	echo "${root:-/var/lib/kubelet}"
 )

@@ -1,28 +1,35 @@
+section data
 if [ -L "$datadir" ]; then
-	say data link
-elif [ ! -d "$datadir" ]; then
-	say data absent
-elif has_data "$datadir" 2>/dev/null; then
-	say data filled
+	echo link
+elif has_data "$datadir"; then
+	echo filled
 else
-	say data empty
+	# A pattern and test -d also find nothing on a broken disk.
+	if_exists ls -A "$datadir" >/dev/null
+	if [ -d "$datadir" ]; then echo empty; else echo absent; fi
+	if [ "$probe" = probe ]; then
+		section sync
+		nearest "$datadir"
+		if said=$(dd if=/dev/zero of="$dir/.muster-sync-probe" bs=4k count=@syncProbes@ oflag=dsync 2>&1); then
+			printf '%s\n' "${said##*"$newline"}"
+		else
+			status=$?
+			printf '%s\n' "${said%%"$newline"*}" >&2
+			failed "$status" dd
+		fi
+		must rm -f "$dir/.muster-sync-probe"
+	fi
 fi
-if [ "$probe" = probe ] && [ ! -L "$datadir" ] && ! has_data "$datadir" 2>/dev/null; then
-	dir=$datadir
-	while [ ! -d "$dir" ]; do dir=${dir%/*}; dir=${dir:-/}; done
-	say sync "$(dd if=/dev/zero of="$dir/.muster-sync-probe" bs=4k count=@syncProbes@ oflag=dsync 2>&1 | tail -n 1)"
-	rm -f "$dir/.muster-sync-probe"
-fi
-head -c 65536 "$datadir/member.json" 2>/dev/null | while read -r line || [ -n "$line" ]; do say member "$line"; done
-[ -d "$datadir/member/snap" ] && say 'etcd data' yes
-say_file 'copy of' "$datadir/@CopyMark@"
-list_aside "$datadir" 2>/dev/null | while read -r copy; do say aside "$copy|$(du -sk "$copy" 2>/dev/null)"; done
-each_working "$datadir" du -sk 2>/dev/null | while read -r size _; do say working "$size"; done
+if [ -e "$datadir/member.json" ]; then section member; if_exists head -c 65536 "$datadir/member.json"; fi
+[ ! -d "$datadir/member/snap" ] || section etcd-data
+section_of_file copy-of "$datadir/@CopyMark@"
+size_of() { section "$1" "$2"; if_exists du -sk "$2" || :; } # the section has the failure
+each_aside "$datadir" size_of aside
+each_working "$datadir" size_of working
+section real-path
 real=$(real_path "$datadir")
-point=$(mount_of "$real" 2>/dev/null)
-say mount "$point"
-[ -n "$point" ] && [ "$point" = "$(readlink -f "$datadir")" ] && say 'mount point' yes
-planned_mounts "$real" | while read -r point; do say fstab "$point"; done
-say guard "$(readlink "$guard")"
-say 'guard wanted' "$(guard_target "$datadir" "$guard")"
-[ -L "$guard" ] && [ ! -e "$guard" ] && say 'guard refuses' yes
+printf '%s\n' "$real"
+section planned-mounts; planned_mounts "$real"
+section guard; [ ! -L "$guard" ] || must readlink "$guard"
+section guard-wanted; guard_target "$datadir" "$guard"
+if [ -L "$guard" ] && [ ! -e "$guard" ]; then section guard-refuses; fi

@@ -1,38 +1,39 @@
-leads_to_listed() (
-	target=$(readlink "$1")
-	case $target in
-	/*) ;;
-	*) target=${1%/*}/$target ;;
-	esac
+# leads_to_listed TARGET PATH... is true if the target of a link has a checksum of its own.
+leads_to_listed() {
+	target=$1
 	shift
-	for path in "$@"; do
-		[ "$path" != "$target" ] || [ -L "$path" ] || exit 0
+	for other in "$@"; do
+		[ "$other" != "$target" ] || [ -L "$other" ] || return 0
 	done
-	exit 1
-)
-checksums() {
+	return 1
+}
+links_and_checksums() {
 	for path in "$@"; do
 		shift
-		{ [ -L "$path" ] && leads_to_listed "$path" "$@"; } || set -- "$@" "$path"
+		if [ -L "$path" ]; then
+			section link "$path"
+			target=$(readlink "$path") || failed $? readlink
+			printf '%s\n' "$target"
+			case $target in /*) ;; *) target=${path%/*}/$target ;; esac
+			if leads_to_listed "$target" "$@"; then continue; fi
+		fi
+		[ ! -f "$path" ] || set -- "$@" "$path"
 	done
-	checksum "$@" 2>/dev/null | while read -r sum path; do say sha256 "$sum|${path#\*}"; done
+	if [ $# -gt 0 ]; then section checksums; if_exists checksum "$@"; fi
 }
-stat -c 'file|%F|%a|%U|%G|%n' -- "$@" 2>/dev/null
-for path in "$@"; do
-	if [ -L "$path" ]; then
-		say link "$(readlink "$path")|$path"
-		stat -L -c 'file|%F|%a|%U|%G|%n' -- "$path" 2>/dev/null
-	fi
-done
-checksums "$@"
+targets_of_links() {
+	for path in "$@"; do
+		shift
+		if [ -L "$path" ] && [ -e "$path" ]; then set -- "$@" "$path"; fi
+	done
+	[ $# -eq 0 ] || if_exists stat -L -c '%F|%a|%U|%G|%n' -- "$@"
+}
+section files
+if_exists stat -c '%F|%a|%U|%G|%n' -- "$@"
+targets_of_links "$@"
+links_and_checksums "$@"
 for path in "$@"; do
 	case $path in
-	*.crt | *.service | *.timer | *.yaml)
-		if [ -f "$path" ]; then
-			say text "$path"
-			head -c 65536 "$path"
-			printf '\nend of text|%s\n' "$path"
-		fi
-		;;
+	*.crt | *.service | *.timer | *.yaml) if [ -f "$path" ]; then section text "$path"; if_exists head -c 65536 "$path"; fi ;;
 	esac
 done

@@ -1,44 +1,57 @@
+section program-directory
 mounts=
-[ ! -r /proc/self/mounts ] || mounts=$(grep -Ev '^[^ ]+ /(run|var/lib/kubelet)/' </proc/self/mounts)
-mount_options() (
-	[ -r /proc/self/mounts ] || exit 0
-	dir=$1 best='' found=
-	while [ ! -d "$dir" ]; do dir=${dir%/*}; dir=${dir:-/}; done
-	dir=$(readlink -f "$dir")
+[ ! -r /proc/self/mounts ] || mounts=$(search -Ev '^[^ ]+ /(run|var/lib/kubelet)/' /proc/self/mounts)
+# mount_of_dir sets $best to the mount point of a directory, which need not exist, and $options to its options.
+mount_of_dir() {
+	best='' options=,,
+	nearest "$1"
+	[ -n "$mounts" ] || return 0
+	resolved=$(readlink -f "$dir") || failed $? readlink || return 0
 	set -f
 	IFS=$newline
 	for mount in $mounts; do # read would make a system call for each byte
 		mount=${mount#* }
 		point=${mount%% *} mount=${mount#* }
 		type=${mount%% *} mount=${mount#* }
-		case $dir/ in
-		"${point%/}"/*) [ "${#point}" -lt "${#best}" ] || best=$point found=${mount%% *},type=$type ;;
+		case $resolved/ in
+		"${point%/}"/*) [ "${#point}" -lt "${#best}" ] || best=$point options=,${mount%% *},type=$type, ;;
 		esac
 	done
-	echo ",$found,"
-)
+	IFS=" 	$newline"
+	set +f
+}
 takes_programs() {
-	case $(mount_options "$1") in *,ro,* | *,noexec,*) return 1 ;; esac
+	mount_of_dir "$1"
+	case $options in *,ro,* | *,noexec,*) return 1 ;; esac
 	[ -d "$1" ]
 }
+first_for_programs() {
+	for candidate in "$@"; do
+		if takes_programs "$candidate"; then printf '%s\n' "$candidate" && return; fi
+	done
+}
 has_programs() { [ -e "$1/$server" ] || [ -e "$1/$client" ]; }
-closed_on() (
-	dir=$1
+# restrictions NAME DIR [PATH] prints the mount of DIR, and the owners and modes of PATH and the directories above it.
+restrictions() {
+	section restrictions "$1"
+	mount_of_dir "$2"
+	printf '%s\n' "$options $best"
+	dir=${3-}
+	set --
 	while [ -n "$dir" ]; do
-		case $(stat -L -c '%U %G %a' -- "$dir" 2>/dev/null) in
-		"$user "* | *" $group "*) ;;
-		*[0246]) echo "$dir"; exit ;;
-		esac
+		[ ! -e "$dir" ] || set -- "$@" "$dir"
 		dir=${dir%/*}
 	done
-)
+	[ $# -eq 0 ] || must stat -L -c '%U %G %a %n' -- "$@"
+}
 if [ "$fixed" = false ]; then
 	programs=@UsualProgramDir@ other=@OtherProgramDir@
 	if ! has_programs "$programs" && { has_programs "$other" || ! takes_programs "$programs"; }; then
 		programs=$other
-		say 'program directory' "$programs"
+		printf '%s\n' "$programs"
 	fi
 fi
+section other-tools
 seen_tools=
 # shellcheck disable=SC2086 # splits PATH
 for dir in $(IFS=:; echo $PATH) /snap/bin /opt/bin /opt/*/bin; do
@@ -46,30 +59,28 @@ for dir in $(IFS=:; echo $PATH) /snap/bin /opt/bin /opt/*/bin; do
 		[ -x "$tool" ] || continue
 		case " $seen_tools " in *" $tool "*) continue ;; esac
 		seen_tools="$seen_tools $tool"
-		case $(readlink -f "$tool") in */musterctl) ;; *) say 'other tool' "$tool" ;; esac
+		target=$(readlink -f "$tool") || failed $? readlink
+		case $target in */musterctl) ;; *) printf '%s\n' "$tool" ;; esac
 	done
 done
-say 'programs allow' "$(mount_options "$programs")|$(closed_on "$programs")"
-say 'data allows' "$(mount_options "$datadir")|$(closed_on "${datadir%/*}")"
-say 'config allows' "$(mount_options /etc/systemd/system)|"
-if [ -d "$programs" ] && ! takes_programs "$programs"; then
-	for dir in /var/lib /opt /etc /run; do
-		if takes_programs "$dir"; then say 'tool directory' "$dir"; break; fi
-	done
-fi
-if ! takes_programs /var/tmp; then
-	for dir in /var/lib "$programs" /opt /run; do
-		if takes_programs "$dir"; then say 'temporary directory' "$dir"; break; fi
-	done
-fi
+restrictions programs "$programs" "$programs"
+restrictions data "$datadir" "${datadir%/*}"
+restrictions config /etc/systemd/system
+section tool-directory
+if [ -d "$programs" ] && ! takes_programs "$programs"; then first_for_programs /var/lib /opt /etc /run; fi
+section temporary-directory
+takes_programs /var/tmp || first_for_programs /var/lib "$programs" /opt /run
 if [ -r /proc/sys/kernel/random/boot_id ] && [ -r /proc/net/fib_trie ]; then
-	say identity "$({ cat /proc/sys/kernel/random/boot_id /proc/net/fib_trie /proc/net/if_inet6; stat -c %d:%i /run; } 2>/dev/null | sha256sum)"
+	section identity
+	{ if_exists cat /proc/sys/kernel/random/boot_id /proc/net/fib_trie /proc/net/if_inet6; must stat -c %d:%i /run; } | must sha256sum
 fi
-if [ -r /etc/fapolicyd/fapolicyd.conf ] && systemctl is-active fapolicyd >/dev/null 2>&1; then
-	grep -Eq '^ *permissive *= *1' </etc/fapolicyd/fapolicyd.conf || say fapolicyd enforces
-	grep -Eq '^ *integrity *= *(size|ima|sha256)' </etc/fapolicyd/fapolicyd.conf && say fapolicyd integrity
-	cat /etc/fapolicyd/*.rules 2>/dev/null | grep -Eq "^allow.* (path=$programs/$server|dir=$programs/?|uid=$user)( |\$)" && say fapolicyd allowed
+if [ -r /etc/fapolicyd/fapolicyd.conf ] && section fapolicyd && answers 3,4 systemctl is-active fapolicyd >/dev/null; then
+	search -Eq '^ *permissive *= *1' /etc/fapolicyd/fapolicyd.conf || echo enforces
+	search -Eq '^ *integrity *= *(size|ima|sha256)' /etc/fapolicyd/fapolicyd.conf && echo integrity
+	for file in /etc/fapolicyd/*.rules; do
+		[ -f "$file" ] && search -Eq "^allow.* (path=$programs/$server|dir=$programs/?|uid=$user)( |\$)" "$file" && echo allowed
+	done
 	for file in /etc/fapolicyd/fapolicyd.trust /etc/fapolicyd/trust.d/*; do
-		[ -f "$file" ] && grep -E "^$programs/$server " <"$file" | while read -r _ _ sum; do say trusted "$sum"; done
+		[ ! -f "$file" ] || search -E "^$programs/$server " "$file"
 	done
 fi

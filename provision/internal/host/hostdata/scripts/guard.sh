@@ -5,7 +5,8 @@ guard_target() (
 			exit 0
 		fi
 	done
-	target=$(readlink "$2") || :
+	target=
+	[ ! -L "$2" ] || target=$(must readlink "$2")
 	case $target in
 	"$1"/member*) printf '%s\n' "$target" ;;
 	*) printf '%s\n' "$1/member" ;;

@@ -1,8 +1,8 @@
 image_socket() (
-	flags=$(image_flags) || true
+	flags=$(image_flags) || : # a host without a kubelet has none
 	{ image_settings "$flags"; echo "$flags"; } |
-		grep -v '^ *#' | grep -Eo '(containerRuntimeEndpoint"?: *|--container-runtime-endpoint[= ])[^ ,}]+' |
-		tail -n 1 | grep -Eo '/[^/][^"'\'']*'
+		search -v '^ *#' | search -Eo '(containerRuntimeEndpoint"?: *|--container-runtime-endpoint[= ])[^ ,}]+' |
+		must tail -n 1 | search -Eo '/[^/][^"'\'']*'
 )
 image_tool() {
 	case $(image_socket) in
@@ -14,8 +14,8 @@ image_tool() {
 image_ctr() (
 	socket=$(image_socket)
 	case $socket in
-	'' | */cri-dockerd.sock | */dockershim.sock) ctr -n k8s.io "$@" ;;
-	*) ctr -a "$socket" -n k8s.io "$@" ;;
+	'' | */cri-dockerd.sock | */dockershim.sock) must ctr -n k8s.io "$@" ;;
+	*) must ctr -a "$socket" -n k8s.io "$@" ;;
 	esac
 )
 image_unusable() (
@@ -23,14 +23,14 @@ image_unusable() (
 	case $socket in
 	'' | */crio.sock | /run/containerd/containerd.sock | /var/run/containerd/containerd.sock) ;;
 	*/cri-dockerd.sock | */dockershim.sock) echo "$socket" ;;
-	*) image_ctr images ls -q >/dev/null 2>&1 || echo "$socket" ;;
+	*) image_ctr images ls -q >/dev/null 2>&1 || echo "$socket" ;; # its failure is the answer
 	esac
 )
 image_facts() {
 	case $(image_tool) in
-	podman) unshare -m podman images --format '{{.Repository}}:{{.Tag}}' ;;
+	podman) must unshare -m podman images --format '{{.Repository}}:{{.Tag}}' ;;
 	*) image_ctr images ls -q ;;
-	esac 2>/dev/null | grep '^muster\.local/etcd:'
+	esac | search '^muster\.local/etcd:'
 }
 image_import() {
 	case $(image_tool) in

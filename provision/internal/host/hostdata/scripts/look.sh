@@ -11,15 +11,20 @@ has_data() (
 	done
 	exit 1
 )
-list_aside() (
-	for stem in "$1" "$1/${1##*/}"; do
-		for copy in "$stem"@RestoreMark@* "$stem"@ReplacedMark@*; do
-			if [ -d "$copy" ]; then printf '%s\n' "$copy"; fi
+each_aside() {
+	aside_of=$1
+	shift
+	for aside_stem in "$aside_of" "$aside_of/${aside_of##*/}"; do
+		for aside_copy in "$aside_stem"@RestoreMark@* "$aside_stem"@ReplacedMark@*; do
+			if [ -d "$aside_copy" ]; then "$@" "$aside_copy"; fi
 		done
 	done
-)
+}
 mount_of() (
 	dir=$1
 	while [ ! -d "$dir" ]; do dir=${dir%/*}; dir=${dir:-/}; done
-	df -Pk "$dir" | tail -n 1 | while read -r _ _ _ _ _ point; do printf '%s\n' "$point"; done
+	must df -Pk "$dir" | { read -r _ && read -r _ _ _ _ _ point && printf '%s\n' "$point"; }
+)
+is_mount_point() (
+	point=$(mount_of "$1") && real=$(must readlink -f "$1") && [ "$point" = "$real" ]
 )

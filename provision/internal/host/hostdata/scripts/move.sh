@@ -7,7 +7,7 @@ put_aside() (
 	dir=$1 beside=${1%/*}/${2##*/} inside=$1/${2##*/} moving=$1/.muster-moving
 	[ -d "$dir" ] && [ ! -e "$beside" ] && [ ! -e "$inside" ] || exit 0
 	# The mv of uutils copies and deletes what it cannot rename.
-	if [ ! -e "$moving" ] && [ "$(mount_of "$dir")" != "$(readlink -f "$dir")" ] && mv -fT "$dir" "$beside" 2>/dev/null; then
+	if [ ! -e "$moving" ] && ! is_mount_point "$dir" && mv -fT "$dir" "$beside" 2>/dev/null; then
 		sync "${dir%/*}/"
 		exit 0
 	fi

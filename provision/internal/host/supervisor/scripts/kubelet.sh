@@ -1,5 +1,4 @@
-# shellcheck disable=SC2012 # sorts by time
-unit_logs() { ls -1dt @PodLogs@ 2>/dev/null | head -n 1; }
+unit_logs() { if_exists ls -1dt @PodLogs@ | must head -n 1; }
 unit_restarts() (
 	restarts=0
 	for log in "$(unit_logs)"/*.log; do
@@ -15,7 +14,7 @@ unit_facts() (
 		if [ -e "$unit_manifest" ]; then
 			state=activating sub=waiting
 			[ -n "$pid" ] && state=active sub=running
-			[ "$(sha256sum <"$unit_manifest")" = "$(sha256sum <"$unit_file")" ] || reload=yes
+			[ "$(if_exists cat "$unit_manifest")" = "$(if_exists cat "$unit_file")" ] || reload=yes
 		elif [ -n "$pid" ]; then
 			state=deactivating sub=stopping
 		fi
@@ -48,9 +47,10 @@ unit_reload() { systemctl daemon-reload; }
 unit_log() (
 	logs=$(unit_logs) last=$(unit_restarts)
 	if [ -n "$logs" ]; then
-		cat "$logs/$((last - 1)).log" "$logs/$last.log" 2>/dev/null | tail -n "$1" | while read -r _ _ _ line; do printf '%s\n' "$line"; done
+		if_exists cat "$logs/$((last - 1)).log" "$logs/$last.log" | must tail -n "$1" |
+			while read -r _ _ _ line; do printf '%s\n' "$line"; done
 	fi
 	[ -n "$(unit_pid "$unit_data")" ] && exit 0
 	echo "from the journal of the kubelet:"
-	journalctl -u kubelet -n 200 --no-pager -o cat 2>&1 | grep etcd | tail -n 5
+	must journalctl -u kubelet -n 200 --no-pager -o cat | search etcd | must tail -n 5
 )

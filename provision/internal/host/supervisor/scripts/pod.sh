@@ -2,15 +2,16 @@ unit_owns() (
 	inside=${3#* --data-dir=}
 	inside=${inside%% *}
 	if [ -d "/proc/$1/root/" ]; then
-		[ "$(stat -L -c %d:%i "/proc/$1/root$inside" || echo "$inside")" != "$(stat -L -c %d:%i "$2" || echo "$2")" ] || exit 0
+		own=$(if_exists stat -L -c %d:%i "/proc/$1/root$inside") || own=$inside
+		[ "$own" != "$(if_exists stat -L -c %d:%i "$2" || echo "$2")" ] || exit 0
 	else
 		[ "$inside" != "$2" ] || exit 0
 	fi
 	url=${3#* --initial-advertise-peer-urls=}
-	grep -qxF -e "    - --initial-advertise-peer-urls=${url%% *}" "${unit_file-/dev/null}"
-) 2>/dev/null
+	[ -e "${unit_file-}" ] && search -qxF -e "    - --initial-advertise-peer-urls=${url%% *}" "$unit_file"
+)
 unit_pid() (
-	ps -C etcd -o pid=,args= | while read -r pid args; do
+	answers 1 ps -C etcd -o pid=,args= | while read -r pid args; do
 		if process_starter "$pid" >/dev/null && unit_owns "$pid" "$1" "$args"; then
 			echo "$pid"
 			break
@@ -65,9 +66,9 @@ unit_launch() {
 }
 unit_kubelet() (
 	tries=0
-	until systemctl is-active kubelet >/dev/null 2>&1 || [ ! -e @kubeletMark@ ] || [ "$tries" -ge 300 ]; do
+	until [ ! -e @kubeletMark@ ] || answers 3,4 systemctl is-active kubelet >/dev/null || [ "$tries" -ge 300 ]; do
 		tries=$((tries + 1))
 		sleep 0.2
 	done
-	systemctl is-active kubelet 2>/dev/null
+	answers 3,4 systemctl is-active kubelet
 )
