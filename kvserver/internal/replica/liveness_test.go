@@ -179,3 +179,14 @@ func TestNewClusterReplacesAnOldOneHostByHost(t *testing.T) {
 		}
 	}
 }
+
+func TestMemberSaysThatItWaitsForItsSnapshot(t *testing.T) {
+	t.Parallel()
+	var log lines
+	c := newCluster(t, 5, quickElections) // two members are no quorum, so neither becomes ready
+	c.members[1].config.Logger = log.logger()
+	c.start(0)
+	c.start(1)
+	holdSnapshot(t, c.members[0], c.members[1])
+	wait.Eventually(t, "the reason in the log", func() bool { return log.contain("waiting for the snapshot") })
+}

@@ -122,7 +122,7 @@ type announcer struct {
 func (r *announcer) run(ctx context.Context) {
 	for ctx.Err() == nil && r.leadership.current() == 0 {
 		if r.leadership.changeOr(ctx, 5*r.config.ElectionTimeout); ctx.Err() == nil && r.leadership.current() == 0 {
-			r.logger.Info("waiting for a quorum")
+			r.logWait()
 		}
 	}
 	if ctx.Err() != nil {
@@ -154,7 +154,16 @@ func (r *announcer) run(ctx context.Context) {
 			return
 		}
 		if ctx.Err() == nil && !errors.Is(err, context.Canceled) {
-			r.logger.Info("waiting for a quorum", "error", err)
+			r.logWait("error", err)
 		}
 	}
+}
+
+// logWait says why the member is not ready. While a snapshot arrives, it applies no entry, whatever the quorum does.
+func (r *announcer) logWait(attributes ...any) {
+	if r.transport.ReceivesSnapshot() {
+		r.logger.Info("waiting for the snapshot that the leader is sending")
+		return
+	}
+	r.logger.Info("waiting for a quorum", attributes...)
 }

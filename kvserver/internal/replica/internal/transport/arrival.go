@@ -66,6 +66,9 @@ func (t *Transport) trackSnapshots(rpc raft.RPC, term uint64) raft.RPC {
 	return rpc
 }
 
+// ReceivesSnapshot reports whether a snapshot arrives, or is being installed.
+func (t *Transport) ReceivesSnapshot() bool { return t.receiving.Load() > 0 }
+
 // superviseArrival interrupts a transfer that holds raft up, and reports raft's answer.
 func (t *Transport) superviseArrival(
 	a *arrival, request *raft.InstallSnapshotRequest, answers <-chan raft.RPCResponse, sender chan<- raft.RPCResponse,
@@ -81,6 +84,8 @@ func (t *Transport) superviseArrival(
 	receiving := t.Metrics.Peers.SnapshotsBeingReceived.WithLabelValues(from)
 	receiving.Inc()
 	defer receiving.Dec()
+	t.receiving.Add(1)
+	defer t.receiving.Add(-1)
 	meter := progress.New(t.Events.With("from", from), "receiving a snapshot", size)
 	meter.Add(attempt.GetOffset())
 	ticker := time.NewTicker(arrivalCheck)

@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -61,7 +62,8 @@ type Transport struct {
 	pipelines sync.Map // the open *commitPipeline as keys
 	layer     *streamLayer
 	catchUps  catchUps
-	arrivals  []*arrival // belongs to receive
+	arrivals  []*arrival   // belongs to receive
+	receiving atomic.Int32 // the number of snapshots that arrive
 	incoming  chan raft.RPC
 	consuming sync.Once
 	closed    chan struct{}
