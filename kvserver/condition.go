@@ -24,6 +24,7 @@ func (s *Server) condition() report.Condition {
 	condition := s.replica.Condition()
 	condition.Started, condition.SlowPeriods = s.started, s.slow.Periods()
 	condition.Clients = s.clientCerts.ByAddress(time.Now())
+	condition.Unparsable = s.clientCerts.Unparsable(time.Now())
 	condition.Verified = s.replica.Machine().History().Verified()
 	condition.Copied = s.replica.Machine().History().UnconfirmedCopy() != 0
 	condition.Undecided = slices.Contains(s.checker.Differing(), "")

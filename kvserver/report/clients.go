@@ -20,6 +20,20 @@ type ClientCertificate struct {
 	Refused bool `json:"refused,omitempty"`
 }
 
+// UnparsableCertificate is a handshake that a member has refused, because it cannot parse the client's certificate.
+// Nothing of that client is verified, and its name is unknown: crypto/tls does not hand out such a certificate.
+type UnparsableCertificate struct {
+	// Address is the IP address of the client, or OwnMachine.
+	Address string `json:"address"`
+	// Reason is the error of the parser: short, and printable ASCII.
+	Reason string `json:"reason"`
+	// Seen is the time of the last attempt.
+	Seen time.Time `json:"seen"`
+}
+
+// UnparsableKept is how long a member reports such a handshake. A client of etcd tries again within two minutes.
+const UnparsableKept = 10 * time.Minute
+
 // OwnMachine is the address of a client that runs beside the member.
 const OwnMachine = "localhost"
 

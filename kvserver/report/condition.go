@@ -58,6 +58,8 @@ type Condition struct {
 
 	// Clients has the certificates that are due, for each name and address of a client, and a few that end next.
 	Clients []ClientCertificate `json:"clients,omitempty"`
+	// Unparsable are the latest few clients whose certificates cannot be parsed.
+	Unparsable []UnparsableCertificate `json:"unparsable,omitempty"`
 }
 
 // PeerCondition is the leader's view of another member.

@@ -31,8 +31,9 @@ const (
 
 // Clients is safe for concurrent use. The zero value is ready.
 type Clients struct {
-	mu  sync.Mutex
-	all map[identity]*client
+	mu         sync.Mutex
+	all        map[identity]*client
+	unparsable []report.UnparsableCertificate // the latest first
 }
 
 type identity struct{ name, address string }
@@ -51,9 +52,13 @@ func (c *Clients) Track(conn *tls.Conn) {
 	}
 }
 
-// TrackRefusal notes a handshake that has failed only because the certificate has expired. Anybody can send
-// other certificates, so those do not count.
+// TrackRefusal notes a handshake that has failed only because the certificate has expired, or because it cannot
+// be parsed. Anybody can send other certificates, so those do not count.
 func (c *Clients) TrackRefusal(conn net.Conn, cause error, port *tls.Config) {
+	if reason, found := strings.CutPrefix(cause.Error(), parseFailure); found {
+		c.sawUnparsable(addressOf(conn), reason, time.Now())
+		return
+	}
 	var refusal *tls.CertificateVerificationError
 	if !errors.As(cause, &refusal) || port.GetConfigForClient == nil {
 		return
