@@ -3,17 +3,19 @@ package service
 import (
 	"context"
 	"fmt"
-	"regexp"
-	"strconv"
+	"time"
 
 	"muster/provision/internal/engine"
+	"muster/provision/internal/etcd/inflow"
 )
 
-// catchUp follows a member that applies the log entries which it has missed. With a large store that takes minutes.
+// catchUp follows a member that receives its data, or applies the log entries which it has missed. With
+// a large store that takes minutes.
 type catchUp struct {
 	// target was the index of the other members when this one was gap entries behind.
 	target, gap uint64
 	applied     uint64
+	data        arrival
 }
 
 // advance reports whether the member has come closer to the others. It gets a new target only if the gap has
@@ -40,29 +42,34 @@ func (c *catchUp) advance(applied uint64, others func() uint64) bool {
 
 // read asks the members, and reports the progress.
 func (c *catchUp) read(ctx context.Context, run *engine.Run, h *engine.Host) {
+	now := sample(ctx, h)
+	if c.data.advances(now) {
+		extendTimeout(run, h, "receiving its data from the leader")
+		return
+	}
 	others := func() (highest uint64) {
 		for _, other := range run.Hosts {
 			if other != h && other.Remote != nil {
-				highest = max(highest, appliedIndex(ctx, other))
+				highest = max(highest, sample(ctx, other).Applied)
 			}
 		}
 		return highest
 	}
-	if c.advance(appliedIndex(ctx, h), others) {
-		h.Progress("")(0, 0) // extends the timeout; its text would be in bytes
-		run.Report(engine.Progress, h.Step(), h.Name, fmt.Sprintf("catching up: log entry %d of %d", c.applied, c.target))
+	if c.advance(now.Applied, others) {
+		extendTimeout(run, h, fmt.Sprintf("catching up: log entry %d of %d", c.applied, c.target))
 	}
 }
 
-var appliedMetric = regexp.MustCompile(`(?m)^etcd_server_proposals_applied_total (\S+)$`)
+func extendTimeout(run *engine.Run, h *engine.Host, progress string) {
+	h.Progress("")(0, 0) // its own text would be in bytes
+	run.Report(engine.Progress, h.Step(), h.Name, progress)
+}
 
-// appliedIndex is 0 if the index is unknown.
-func appliedIndex(ctx context.Context, h *engine.Host) uint64 {
+// sample is zero for a member that does not answer. That is no progress, and the wait has its own error.
+func sample(ctx context.Context, h *engine.Host) inflow.Sample {
 	metrics, err := get(ctx, httpClient(h), h.Want.Member.MetricsURL+"/metrics")
-	found := appliedMetric.FindSubmatch(metrics)
-	if err != nil || found == nil {
-		return 0
+	if err != nil {
+		return inflow.Sample{}
 	}
-	index, _ := strconv.ParseFloat(string(found[1]), 64) // 0 for any other text
-	return uint64(index)
+	return inflow.Parse(metrics, time.Now())
 }

@@ -28,7 +28,7 @@ const (
 	unitPoll = time.Second
 	// crashLimit is the number of restarts after which a member is taken as failed.
 	crashLimit = 3
-	// catchUpLooks is how often the applied index is read within the timeout.
+	// catchUpLooks is how often the progress of a member is read within the timeout.
 	catchUpLooks = 6
 )
 
