@@ -330,7 +330,7 @@ func (r *Report) askStatus(ctx context.Context, s *converge.State) {
 		read.HasFacts, read.Earlier = true, s.Readings
 	}
 	seen := s.ReadCluster(ctx, read)
-	writes := diagnosis.VerdictOf(s.Cluster.Name, seen.Observation, seen.Findings).Kubernetes
+	writes := diagnosis.VerdictOf(s.Cluster.Name, seen.Evidence, seen.Findings).Kubernetes
 	r.KubernetesUnknown = writes == diagnosis.WritesUnknown
 	problems := findingsOf(slices.DeleteFunc(seen.Findings, func(f diagnosis.Finding) bool { return f.Warning }))
 	if writes == diagnosis.WritesFail {

@@ -21,7 +21,7 @@ func checkBackupOwner(ctx context.Context, s *converge.State, seen *collector.Re
 		return nil
 	}
 	spans := seen.Spans()
-	if seen.Evidence.Store.State == collector.NotAsked {
+	if !seen.Store.Asked() {
 		tools := &datasource.Reader{Unlocked: true}
 		defer tools.TidyAll(ctx, s.Run)
 		var err error

@@ -12,6 +12,7 @@ import (
 
 	"muster/provision/archive"
 	"muster/provision/base/clock"
+	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
@@ -56,11 +57,11 @@ func Backup(ctx context.Context, cluster *inventory.Cluster, o Options, place sn
 // the records of the hosts tell which of the two is the later.
 func rememberSaved(ctx context.Context, s *converge.State, saved *snapshot.Saved) {
 	known := collector.ReadLedger(s.Cluster)
-	if known.State == collector.Failed {
-		s.Report(engine.Warning, "snapshot", "", known.Error+"; "+known.Hint)
+	if known.Failed() {
+		s.Report(engine.Warning, "snapshot", "", known.Reason()+"; "+hint.Of(known.Err()))
 		return
 	}
-	if known.Value.ClusterID != saved.ClusterID {
+	if known.OrZero().ClusterID != saved.ClusterID {
 		reached := s.Only(func(h *engine.Host) bool { return h.Remote != nil })
 		if err := s.On(reached, func(h *engine.Host) error { return converge.ReadFactsWithoutBinaries(ctx, h) }); err != nil {
 			s.Log.Info("the records of the hosts cannot be read", "error", err)

@@ -5,11 +5,13 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"muster/kvserver/test/support/randomtest"
 	"muster/provision/archive"
+	"muster/provision/base/reading"
 	"muster/provision/hint"
 	"muster/provision/internal/catalog"
 	"muster/provision/internal/collector"
@@ -22,11 +24,12 @@ const bucket = "s3://backups/prod"
 
 // lostCluster is the last of several clusters on the same hosts, all of whose members have lost their data.
 type lostCluster struct {
-	collector.Evidence
+	diagnosis.Evidence
 	random *rand.Rand
 	// clocks are the offsets of the hosts.
 	clocks []time.Duration
-	record diagnosis.Host
+	record diagnosis.Facts
+	ledger workstation.Ledger
 	// own are the snapshots of the last cluster in the places that can be read, the oldest first.
 	own      []catalog.Entry
 	revision int64
@@ -34,39 +37,41 @@ type lostCluster struct {
 
 func newLostCluster(random *rand.Rand) *lostCluster {
 	c := &lostCluster{random: random}
-	c.Now, c.Snapshots.State, c.Ledger.State = time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC), collector.Present, collector.Present
+	c.Now, c.Snapshots = time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC), reading.Value([]catalog.Entry{})
 	for i := range 1 + 2*random.IntN(2) {
-		h := collector.HostReadings{Name: fmt.Sprint("host-", i), PeerURL: fmt.Sprintf("https://host-%d:2380", i)}
-		h.Member.State, h.Data.State, h.Scheduled.State = collector.Absent, collector.Present, collector.Present
+		h := diagnosis.Host{Name: fmt.Sprint("host-", i), PeerURL: fmt.Sprintf("https://host-%d:2380", i)}
+		h.Member = reading.Without[diagnosis.Answer](reading.Absent("no process listens"))
+		h.Data, h.Scheduled = reading.Value(diagnosis.Data{}), reading.Value([]catalog.Entry{})
 		if random.IntN(8) == 0 {
-			h.Scheduled.State, h.Scheduled.Error = collector.Failed, "input/output error"
+			h.Scheduled = reading.Without[[]catalog.Entry](syscall.EIO)
 		}
 		c.Hosts, c.clocks = append(c.Hosts, h), append(c.clocks, time.Duration(random.IntN(41)-20)*time.Minute)
 	}
 	if random.IntN(3) == 0 {
-		c.Setup.BackupTo, c.Store.State = bucket, collector.Present
+		c.Setup.BackupTo, c.Store = bucket, reading.Value([]archive.Span{})
 	}
 	for i := range 1 + random.IntN(3) {
 		c.create(fmt.Sprint("c", i))
 		c.run()
 	}
 	for i := range c.Hosts {
-		c.Hosts[i].Facts = collector.Reading[diagnosis.Host]{State: collector.Present, Value: c.record}
+		c.Hosts[i].Facts = reading.Value(c.record)
 	}
 	c.chooseCheckout()
+	c.Ledger = reading.Value(c.ledger)
 	return c
 }
 
 // create begins a cluster by a restore, after a reset, or after a reset by a release that reuses the ID.
 func (c *lostCluster) create(id string) {
 	c.Now = c.Now.Add(time.Hour + time.Duration(c.random.IntN(1e9)))
-	last, ledger := c.record, &c.Ledger.Value
-	c.record = diagnosis.Host{ClusterID: id, MemberID: "m", Joined: c.Now, Installed: true}
+	last, ledger := c.record, &c.ledger
+	c.record = diagnosis.Facts{ClusterID: id, MemberID: "m", Joined: c.Now, Installed: true}
 	switch how := c.random.IntN(3); {
 	case last.ClusterID == "":
 	case how == 0 || c.Setup.BackupTo != "": // after a reset, restore asks which timeline is meant
 		c.record.Replaces = append(last.Replaces, last.ClusterID)
-		if windows := c.Store.Value; len(windows) > 0 {
+		if windows := c.Store.OrZero(); len(windows) > 0 {
 			windows[len(windows)-1].Replaced = c.Now
 		}
 	case how == 1:
@@ -89,20 +94,20 @@ func (c *lostCluster) run() {
 		if i := c.random.IntN(len(c.Hosts) + 1); i < len(c.Hosts) {
 			place, e.Name, e.Time = &c.Hosts[i].Scheduled, c.Hosts[i].Name+":"+e.Name, e.Time.Add(c.clocks[i])
 		}
-		if place.State == collector.Present {
-			place.Value, c.own = append(place.Value, e), append(c.own, e)
+		if listed, ok := place.Get(); ok {
+			*place, c.own = reading.Value(append(listed, e)), append(c.own, e)
 		}
 	}
 	if c.Setup.BackupTo != "" {
 		c.revision++
 		id := c.record.ClusterID
-		c.Store.Value = append(c.Store.Value,
-			archive.Span{Cluster: id, History: id + ".1", From: c.record.Joined, To: c.Now, Revision: c.revision})
+		c.Store = reading.Value(append(c.Store.OrZero(),
+			archive.Span{Cluster: id, History: id + ".1", From: c.record.Joined, To: c.Now, Revision: c.revision}))
 	}
 }
 
 func (c *lostCluster) chooseCheckout() {
-	switch ledger := &c.Ledger.Value; c.random.IntN(4) {
+	switch ledger := &c.ledger; c.random.IntN(4) {
 	case 0: // the workstation that has seen all
 		ledger.Reached = c.revision
 	case 1: // it has first seen the cluster today
@@ -118,7 +123,7 @@ func TestCommandsNameTheSameBackup(t *testing.T) {
 	seed := randomtest.Seed(t)
 	for i := range uint64(2000) {
 		c := newLostCluster(rand.New(rand.NewPCG(seed, i)))
-		seen := c.Result()
+		seen := resultOf(c.Evidence)
 		status, list := backupStatusOf(seen), listOf(seen)
 		status.addNewest(seen)
 		faults := c.checkSnapshots(seen, status, list)
@@ -127,12 +132,12 @@ func TestCommandsNameTheSameBackup(t *testing.T) {
 		}
 		for _, h := range c.Hosts {
 			isListed := slices.ContainsFunc(list.Unread, func(u UnreadPlace) bool { return u.Place == h.Name })
-			if failed := h.Scheduled.State == collector.Failed; failed != isListed || failed != slices.Contains(status.Unread, h.Name) {
+			if failed := h.Scheduled.Failed(); failed != isListed || failed != slices.Contains(status.Unread, h.Name) {
 				faults = append(faults, fmt.Sprintf("status calls %q unknown, and list %v", status.Unread, list.Unread))
 			}
 		}
 		if len(faults) > 0 {
-			t.Fatalf("cluster %d: %s\nown: %+v\nrecord: %+v\nstate file: %+v", i, strings.Join(faults, "\n"), c.own, c.record, c.Ledger.Value)
+			t.Fatalf("cluster %d: %s\nown: %+v\nrecord: %+v\nstate file: %+v", i, strings.Join(faults, "\n"), c.own, c.record, c.Ledger.OrZero())
 		}
 	}
 }
@@ -162,7 +167,7 @@ func (c *lostCluster) checkSnapshots(seen *collector.Result, status *BackupStatu
 		faults = append(faults, fmt.Sprintf("verify takes %s, but status advises %q", verified.Path, advice.Next))
 	}
 	for _, e := range c.own {
-		refusal := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.GoBack, Snapshot: diagnosis.Restored{At: e.Position}}, seen.Observation)
+		refusal := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.GoBack, Snapshot: diagnosis.Restored{At: e.Position}}, seen.Evidence)
 		if strings.Contains(hint.Of(refusal), command) != (e.Revision < verified.Revision) {
 			faults = append(faults, fmt.Sprintf("verify takes %s, but the restore of %s says: %v (%s)", verified.Path, e.Name, refusal,
 				hint.Of(refusal)))
@@ -173,7 +178,7 @@ func (c *lostCluster) checkSnapshots(seen *collector.Result, status *BackupStatu
 
 // checkLocation relies on the request that verify and restore make without an argument.
 func (c *lostCluster) checkLocation(t *testing.T, seen *collector.Result, status *BackupStatus, list *Backups) (faults []string) {
-	want := c.Store.Value[len(c.Store.Value)-1]
+	want := c.Store.OrZero()[len(c.Store.OrZero())-1]
 	found, err := ArchiveRequest{}.resolve(t.Context(), &inventory.Cluster{}, Options{}, seen.Catalog().In(catalog.Location))
 	if err != nil || len(found) != 1 || found[0].Window != want {
 		faults = append(faults, fmt.Sprintf("verify and restore take %+v (%v)", found, err))

@@ -25,11 +25,11 @@ func TestBackupsForRecordedAccidents(t *testing.T) {
 	}
 	var got strings.Builder
 	for i, line := range strings.Split(strings.TrimSpace(string(accidents)), "\n") {
-		var accident struct{ Evidence collector.Evidence }
+		var accident struct{ Evidence diagnosis.Evidence }
 		if err := json.Unmarshal([]byte(line), &accident); err != nil {
 			t.Fatal(err)
 		}
-		fmt.Fprintf(&got, "%d:\n%s", i+1, backupAnswers(accident.Evidence.Result()))
+		fmt.Fprintf(&got, "%d:\n%s", i+1, backupAnswers(resultOf(accident.Evidence)))
 	}
 	if *update {
 		if err := os.WriteFile(file, []byte(got.String()), 0o600); err != nil {
@@ -52,7 +52,7 @@ func backupAnswers(r *collector.Result) string {
 	for _, span := range r.Catalog().Restorable().Ends().Windows() {
 		timelines = append(timelines, span.Name())
 	}
-	best := diagnosis.Rebuild(r.Observation, diagnosis.Request{}).Best
+	best := diagnosis.Rebuild(r.Evidence, diagnosis.Request{}).Best
 	return fmt.Sprintf("  status: %s\n  newest snapshot: %q\n  timelines: %s\n  best sources: %s\n", text, verified.Path, timelines, best)
 }
 
@@ -60,7 +60,8 @@ func backupAnswers(r *collector.Result) string {
 func listOf(r *collector.Result) *Backups {
 	var hosts []workstation.Host
 	for _, h := range r.Hosts {
-		record := actual.Record{ClusterID: h.ClusterID, Joined: h.Joined, Replaces: strings.Join(h.Replaces, ",")}
+		facts := h.Facts.OrZero()
+		record := actual.Record{ClusterID: facts.ClusterID, Joined: facts.Joined, Replaces: strings.Join(facts.Replaces, ",")}
 		hosts = append(hosts, workstation.Host{Name: h.Name, ClientURL: h.ClientURL, Record: record})
 	}
 	all := r.Catalog()
@@ -68,5 +69,9 @@ func listOf(r *collector.Result) *Backups {
 		m := &all.Entries[i].Manifest
 		m.Path, m.File, m.Time, m.ClusterID, m.Revision = e.Name, e.Name, e.Time, e.Cluster, e.Revision
 	}
-	return backupsOf(all, currentCluster(r.Evidence.Ledger.Value, hosts))
+	return backupsOf(all, currentCluster(r.Ledger.OrZero(), hosts))
+}
+
+func resultOf(e diagnosis.Evidence) *collector.Result {
+	return &collector.Result{Evidence: e, Findings: diagnosis.Of(e)}
 }

@@ -20,7 +20,7 @@ import (
 func listSnapshots(ctx context.Context, cluster *inventory.Cluster, o Options) (catalog.Catalog, catalog.Cluster) {
 	entries, err := workstation.Snapshots(cluster, BackupDir(cluster))
 	all, hosts := listHosts(ctx, cluster, o, catalog.Catalog{}.With(catalog.Local, entries, err))
-	return all, currentCluster(collector.ReadLedger(cluster).Value, hosts)
+	return all, currentCluster(collector.ReadLedger(cluster).OrZero(), hosts)
 }
 
 func currentCluster(ledger workstation.Ledger, hosts []workstation.Host) catalog.Cluster {
@@ -52,7 +52,7 @@ func listHosts(ctx context.Context, cluster *inventory.Cluster, o Options, all c
 	}
 	reading.Wait()
 	for i, h := range s.Hosts {
-		all = all.With(catalog.Place{Kind: catalog.Host, Name: h.Name}, found[i].Value, cmp.Or(failed[i], found[i].Err()))
+		all = all.With(catalog.Place{Kind: catalog.Host, Name: h.Name}, found[i].OrZero(), cmp.Or(failed[i], found[i].Err()))
 	}
 	return all, collector.TargetOf(s.Run).Records()
 }
@@ -73,7 +73,7 @@ func readLocation(
 
 func listLocation(ctx context.Context, cluster *inventory.Cluster, r archive.Reader) (catalog.Catalog, []archive.Stored, error) {
 	windows, stored, err := r.Catalog(ctx)
-	known := collector.ReadLedger(cluster).Value // without it the operator chooses among more histories
+	known := collector.ReadLedger(cluster).OrZero() // without it the operator chooses among more histories
 	archive.MarkReplaced(windows, append(known.Replaced, known.ClusterID))
 	return catalog.Catalog{}.WithLocation(r.Place.URL, windows, nil), stored, datasource.Unlisted(err)
 }

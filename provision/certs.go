@@ -57,7 +57,7 @@ func openSteps(r *rotation.Rotation) []engine.Step {
 // leaveOutLost lets expired certificates be renewed, and a CA without a key be replaced, although
 // members are lost: replace needs valid certificates, and installs them on those hosts.
 func leaveOutLost(ctx context.Context, s *converge.State) error {
-	seen := findCauses(ctx, s).Observation
+	seen := findCauses(ctx, s).Evidence
 	if err := refuseOtherCluster(s); err != nil {
 		return err
 	}
@@ -88,12 +88,12 @@ func leaveOutLost(ctx context.Context, s *converge.State) error {
 
 // checkMoved refuses the members with a new address that cannot be left out of the replacement of a
 // CA without a key.
-func checkMoved(seen diagnosis.Observation, findings diagnosis.Findings) error {
+func checkMoved(seen diagnosis.Evidence, findings diagnosis.Findings) error {
 	for _, f := range findings.With(diagnosis.AddressChanged) {
 		fix := f.Remedy
 		switch {
 		case f.Where == diagnosis.Cluster || f.Needs != "":
-		case slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Name == f.Where && h.Member.Serves }):
+		case slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Name == f.Where && h.Serves() }):
 			fix = "the member still serves: replace the CA with its old address in the inventory, and enter the new one afterwards"
 		default:
 			continue

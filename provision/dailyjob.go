@@ -101,7 +101,7 @@ func (l *dailyJob) lasting() diagnosis.Findings {
 // lacksMember reports whether a renewal could not be verified, or would leave out a machine.
 func (l *dailyJob) lacksMember() bool {
 	unhealthy := slices.ContainsFunc(l.status.Members, func(m MemberStatus) bool { return !m.Healthy })
-	unread := slices.ContainsFunc(l.seen.Gaps, func(g diagnosis.Gap) bool { return g.Topic == diagnosis.KubeAPIServer })
+	unread := l.seen.MayMissAPIServers()
 	return (unhealthy || unread) && len(l.lasting()) > 0
 }
 

@@ -194,7 +194,7 @@ func (r *rolling) confirmPauses(ctx context.Context) error {
 		if !slices.ContainsFunc(seats, func(one hostMember) bool { return one.State == s }) {
 			continue
 		}
-		voters := len(s.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, SkipDataSources: true}).Voters)
+		voters := len(s.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, SkipDataSources: true}).Voters())
 		if s.Findings = s.Readings.Findings; voters > fragile || r.how.ConfirmPause == nil {
 			continue
 		}
@@ -287,8 +287,8 @@ func (r *rolling) prepare(ctx context.Context, machine *engine.Host) (kube.Worki
 		if err := refuseOtherCluster(one.State); err != nil {
 			return kube.Working{}, err
 		}
-		reboot := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Reboot, Names: []string{one.host.Name}}, one.Readings.Observation)
-		disconnect := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Disconnect}, one.Readings.Observation)
+		reboot := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Reboot, Names: []string{one.host.Name}}, one.Readings.Evidence)
+		disconnect := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Disconnect}, one.Readings.Evidence)
 		if err := one.Permit(ctx, reboot, disconnect); err != nil {
 			return kube.Working{}, err
 		}
@@ -313,7 +313,7 @@ func (r *rolling) beforeOutage(ctx context.Context, machine *engine.Host, seats 
 	state, outage := r.all[0], kube.Outage{Machine: machine.Name}
 	for _, one := range seats {
 		if one.State == r.all[0] || len(one.Cluster.Resources()) == 0 {
-			state, outage = one.State, kube.Outage{Machine: one.host.Name, Member: one.host.Name, Voters: len(one.Readings.Voters)}
+			state, outage = one.State, kube.Outage{Machine: one.host.Name, Member: one.host.Name, Voters: len(one.Readings.Voters())}
 		}
 	}
 	outage.Accept = func(refusal *diagnosis.Refusal) error { return state.Permit(ctx, refusal) }

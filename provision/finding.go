@@ -70,7 +70,7 @@ func findCauses(ctx context.Context, s *converge.State) *collector.Result {
 	if begun || neverInstalled(s) { // otherwise the first apply was interrupted
 		found = s.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, Compare: len(s.Replaces) > 0})
 	}
-	if err := found.Evidence.Ledger.Err(); err != nil && begun {
+	if err := found.Ledger.Err(); err != nil && begun {
 		s.Report(engine.Warning, "survey", "", err.Error()+", so it is unknown whether the members were rolled back")
 	}
 	s.Findings = found.Findings
@@ -111,7 +111,7 @@ func failOnLostWrites(s *converge.State) func(context.Context) error {
 			return ctx.Err()
 		case found:
 			return engine.Local(hint.Add(errors.New(f.What), f.Remedy))
-		case !slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Member.Serves }):
+		case !slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Serves() }):
 			return engine.Local(hint.Add(errors.New("it is not known whether the members were rolled back: none of them answers now"),
 				"run muster status"))
 		}

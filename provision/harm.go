@@ -93,5 +93,5 @@ func CheckTakeDown(ctx context.Context, cluster *inventory.Cluster, o Options, d
 		return ctx.Err()
 	}
 	op := diagnosis.Operation{Action: diagnosis.TakeDown, Names: down.Hosts, Reboots: down.Reboots, Instead: down.Instead}
-	return s.Permit(ctx, diagnosis.Allow(op, seen.Observation))
+	return s.Permit(ctx, diagnosis.Allow(op, seen.Evidence))
 }

@@ -141,7 +141,7 @@ func findDamaged(ctx context.Context, cluster *inventory.Cluster, o Options) (st
 	if first == nil {
 		return "", nil
 	}
-	if err := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Heal, Names: []string{first.Name}}, seen.Observation); err != nil {
+	if err := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Heal, Names: []string{first.Name}}, seen.Evidence); err != nil {
 		return "", err
 	}
 	return first.Name, notReplacedToday(ctx, first)

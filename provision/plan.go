@@ -36,7 +36,7 @@ func planSteps(o Options, s *converge.State) []engine.Step {
 		engine.Once("survey", func(ctx context.Context) error {
 			s.Members.Former = nil
 			seen = findCauses(ctx, s)
-			moves := len(s.Replaces) == 0 && seen.Original != nil && seen.Original.Moves
+			moves := len(s.Replaces) == 0 && seen.Original.Present() && seen.Original.OrZero().Moves
 			if o.NewCluster && (moves || wasVerified(s, seen)) {
 				return engine.Local(hint.Add(fmt.Errorf("%w: cluster %s exists", ErrNotNew, s.Cluster.Name),
 					"omit the flag, which would later let an empty cluster take the place of this one"))
@@ -162,11 +162,11 @@ func serverName(program []byte) string {
 
 // surveyMove surveys a cluster whose inventory has only new hosts. They join it, and then its members leave.
 func surveyMove(ctx context.Context, s *converge.State, seen *collector.Result) error {
-	s.Members.Former, s.Findings = seen.Original.Endpoints, nil // the findings are about the missing members
+	s.Members.Former, s.Findings = seen.Original.OrZero().Endpoints, nil // the findings are about the missing members
 	if err := s.Survey(ctx); err != nil {
 		return err
 	}
-	if len(s.Roster.Members) == 0 || hexID(s.Roster.ClusterID) != seen.Original.ClusterID {
+	if len(s.Roster.Members) == 0 || hexID(s.Roster.ClusterID) != seen.Original.OrZero().ClusterID {
 		return engine.Local(hint.Add(fmt.Errorf("the members at %s do not answer %s", strings.Join(s.Members.Former, ", "), s.Hosts[0].Name),
 			"open their client port and their peer port for the new hosts, and run the same command again"))
 	}
@@ -187,7 +187,7 @@ func checkMoving(s *converge.State, seen *collector.Result, l planning.Listed) e
 	case slices.Contains(engine.Names(s.Hosts), l.Name):
 		return hint.Add(errors.New("the new host "+l.Name+" has the name of a running member on another machine"),
 			"give each new host a name of its own, as in {name: NAME, address: ADDRESS}")
-	case len(l.ClientURLs) > 0 && !seen.Ledger.Has(l.ClientURLs[0]):
+	case len(l.ClientURLs) > 0 && !seen.OwnLedger().Has(l.ClientURLs[0]):
 		return hint.Add(errors.New("the cluster has the member "+l.Name+
 			", which this checkout does not know, so the inventory may be outdated"),
 			"get the current inventory (git pull), run muster apply with it, and then enter the new hosts")
@@ -205,7 +205,7 @@ var ErrNotNew = errors.New("--new-cluster is only for the first apply")
 func wasVerified(s *converge.State, seen *collector.Result) bool {
 	return slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool {
 		id := h.Facts.Record.ClusterID
-		return id != "" && (id == seen.Ledger.ClusterID || !slices.ContainsFunc(s.Hosts, lacksIDs))
+		return id != "" && (id == seen.OwnLedger().ClusterID || !slices.ContainsFunc(s.Hosts, lacksIDs))
 	})
 }
 
@@ -227,12 +227,12 @@ func refuseExisted(o Options, s *converge.State, seen *collector.Result) error {
 	f, existed := seen.Findings.Having(diagnosis.Existed).First()
 	if !existed {
 		warnOfReset(s, seen.Catalog().Restorable())
-		if err := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Create}, seen.Observation); err != nil {
+		if err := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Create}, seen.Evidence); err != nil {
 			return engine.Local(err)
 		}
 		return refuseCertified(s, seen)
 	}
-	known := seen.Ledger
+	known := seen.OwnLedger()
 	sign := fmt.Sprintf("this workstation saw cluster %s (%s) at revision %d on %s", s.Cluster.Name, known.ClusterID,
 		known.Reached, known.Seen.Local().Format(time.DateTime))
 	if known.Reached == 0 { // a fresh clone
@@ -245,8 +245,8 @@ func refuseExisted(o Options, s *converge.State, seen *collector.Result) error {
 			sign += " and has lost its snapshots"
 		}
 	}
-	if seen.Original != nil {
-		sign += ", and the cluster still runs at " + strings.Join(seen.Original.Endpoints, ", ")
+	if seen.Original.Present() {
+		sign += ", and the cluster still runs at " + strings.Join(seen.Original.OrZero().Endpoints, ", ")
 	}
 	return engine.Local(hint.Add(fmt.Errorf("%w: no host has data, but %s", ErrExisted, sign),
 		f.Remedy+"; muster apply --new-cluster starts without the data"))
@@ -257,7 +257,7 @@ func refuseCertified(s *converge.State, seen *collector.Result) error {
 	members := workstation.UnlistedCertificates(s.Cluster)
 	// A first apply that was interrupted has left records on the hosts.
 	resumes := slices.ContainsFunc(s.Hosts, wasInstalled)
-	if len(members) == 0 || resumes || !seen.Ledger.Deleted.IsZero() || s.Copy.Is {
+	if len(members) == 0 || resumes || !seen.OwnLedger().Deleted.IsZero() || s.Copy.Is {
 		return nil
 	}
 	cause := fmt.Errorf("%w: no host has data, but %s has the certificates of %s", ErrExisted, s.Cluster.PKI.Dir, strings.Join(members, ", "))

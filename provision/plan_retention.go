@@ -94,10 +94,10 @@ func judgeScheduled(ctx context.Context, s *converge.State) (judged []error) {
 			continue
 		}
 		listed := collector.ReadSnapshots(ctx, s.Cluster, collector.TargetHost(h))
-		own := slices.DeleteFunc(listed.Value, func(e catalog.Entry) bool { return e.Automatic || e.Manifest.Member != h.Name })
+		own := slices.DeleteFunc(listed.OrZero(), func(e catalog.Entry) bool { return e.Automatic || e.Manifest.Member != h.Name })
 		cause := fmt.Sprintf("the new retention will delete %d of the %d scheduled snapshots on %s", len(own)-keep, len(own), h.Name)
-		if listed.State == collector.Failed {
-			cause = fmt.Sprintf("it is unknown how many scheduled snapshots on %s the new retention will delete: %s", h.Name, listed.Error)
+		if listed.Failed() {
+			cause = fmt.Sprintf("it is unknown how many scheduled snapshots on %s the new retention will delete: %s", h.Name, listed.Reason())
 		} else if len(own) <= keep {
 			continue
 		}

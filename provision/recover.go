@@ -125,7 +125,7 @@ func saveCopy(ctx context.Context, o Options, how RecoverOptions, r *recovery.Re
 	}
 	r.Operation = "restore" // so its hooks run before the members stop
 	stopped.hosts = r.Only(func(h *engine.Host) bool { return h.Facts.MemberRuns() })
-	stopped.served = slices.ContainsFunc(r.Readings.Hosts, func(h diagnosis.Host) bool { return h.Member.Serves })
+	stopped.served = slices.ContainsFunc(r.Readings.Hosts, func(h diagnosis.Host) bool { return h.Serves() })
 	err = r.Do(ctx, engine.Once("stop", r.Stop))
 	if r.File != "" && !r.ChangesServer { // Stop has saved data that was only in memory, and those members cannot start again
 		stopped.hosts = nil

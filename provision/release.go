@@ -89,7 +89,7 @@ func checkJoiningReleases(ctx context.Context, s *converge.State, o Options) err
 // installedRelease asks the member, or else its program. For a stopped pod and for data without a
 // program, it takes the release of the muster that has verified the host last.
 func installedRelease(ctx context.Context, h *engine.Host) string {
-	if running := collector.ReadMetrics(ctx, collector.TargetHost(h)).Value.Release; running != "" {
+	if running := collector.ReadMetrics(ctx, collector.TargetHost(h)).OrZero().Release; running != "" {
 		return running
 	}
 	if !h.Unit().IsPod() {
@@ -107,7 +107,7 @@ func (s *Status) readReleases(ctx context.Context, r *converge.State) {
 	var all sync.WaitGroup
 	for i, h := range r.Hosts {
 		if m := &s.Members[i]; m.ID != "" {
-			all.Go(func() { m.ServerRelease = collector.ReadMetrics(ctx, collector.TargetHost(h)).Value.Release })
+			all.Go(func() { m.ServerRelease = collector.ReadMetrics(ctx, collector.TargetHost(h)).OrZero().Release })
 		}
 	}
 	all.Wait()

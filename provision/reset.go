@@ -135,7 +135,7 @@ func Reset(ctx context.Context, cluster *inventory.Cluster, o Options, reset Res
 		reset.Saved(last.file)
 	}
 	// A reset with an inventory of some hosts does not end the cluster.
-	elsewhere := r.Outlived() || collector.Remembered(cluster).Value.Unlisted > 0
+	elsewhere := r.Outlived() || collector.Remembered(cluster).OrZero().Unlisted > 0
 	if elsewhere && reset.Elsewhere != nil {
 		reset.Elsewhere()
 	}
@@ -177,7 +177,7 @@ func Remove(ctx context.Context, cluster *inventory.Cluster, o Options, host str
 			}
 			s.Findings = s.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, SkipDataSources: true}).Findings
 			s.Findings = slices.DeleteFunc(s.Findings, func(f diagnosis.Finding) bool { // a copy is no member, and needs this command
-				m := s.Readings.Of(f.Where).Facts.Value.Mismatch
+				m := s.Readings.Of(f.Where).Facts.OrZero().Mismatch
 				return m != nil && m.Copy
 			})
 			return refuseOtherCluster(s)

@@ -69,7 +69,7 @@ func (l *lastSave) announceRest() error {
 
 func unsaved(cause error) error {
 	text := "no snapshot can be saved: " + strings.ReplaceAll(cause.Error(), "\n", "; ")
-	return diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Erase, Unsaved: text, Instead: hint.Of(cause)}, diagnosis.Observation{})
+	return diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Erase, Unsaved: text, Instead: hint.Of(cause)}, diagnosis.Evidence{})
 }
 
 func (l *lastSave) run(ctx context.Context) error {

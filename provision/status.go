@@ -63,8 +63,8 @@ type APIServerStatus struct {
 	Others  []string `json:"others,omitempty"`
 }
 
-func apiServersOf(seen diagnosis.Observation) (all []APIServerStatus) {
-	for _, a := range seen.APIServers {
+func apiServersOf(seen diagnosis.Evidence) (all []APIServerStatus) {
+	for _, a := range seen.APIServers() {
 		one := APIServerStatus{Machine: a.Machine, StartedBy: a.Unit, Ready: string(seen.Stores(a)), Members: append([]string{}, a.Members...), Others: a.Others}
 		if a.Pod {
 			one.StartedBy = "static pod"
@@ -76,9 +76,9 @@ func apiServersOf(seen diagnosis.Observation) (all []APIServerStatus) {
 			all = append(all, one)
 		}
 	}
-	for _, g := range seen.Gaps {
-		if g.Topic == diagnosis.KubeAPIServer {
-			all = append(all, APIServerStatus{Machine: g.Where, Ready: "unknown", Members: []string{}})
+	for _, m := range seen.APIServerHosts {
+		if m.APIServers.Failed() {
+			all = append(all, APIServerStatus{Machine: m.Name, Ready: "unknown", Members: []string{}})
 		}
 	}
 	return all
@@ -163,7 +163,7 @@ func examine(ctx context.Context, s *converge.State, o Options, unreachable []er
 		NoHashes: o.Quick, EtcdPrefix: o.EtcdPrefix, NewKubernetes: o.NewKubernetes,
 	})
 	// A host that does not answer may be installed.
-	isNew := !slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return wasInstalled(h) || h.Facts.Record.Reclaimed() }) && found.Workstation.ClusterID == "" && len(found.Findings.Having(diagnosis.MayHaveExisted)) == 0
+	isNew := !slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return wasInstalled(h) || h.Facts.Record.Reclaimed() }) && found.OwnLedger().ClusterID == "" && len(found.Findings.Having(diagnosis.MayHaveExisted)) == 0
 	if _, _, err := s.PKI.OpenClient(); err != nil && isNew {
 		return nil, nil, err
 	}
@@ -180,25 +180,28 @@ func wasInstalled(h *engine.Host) bool { return h.Facts.Record.CA != "" }
 func statusOf(s *converge.State, found *collector.Result) *Status {
 	status := blank(s)
 	views := make([]etcdclient.View, len(s.Hosts))
-	for i, h := range found.Hosts {
-		m, read := &status.Members[i], found.Evidence.Hosts[i]
-		views[i] = read.Member.Value.View
-		m.fill(views[i])
-		m.CertificateExpires, m.History, m.ServerRelease = read.Member.Value.Expires, h.Member.History, read.Metrics.Value.Release
-		m.DiskFree, m.DiskSize, m.Release = h.Free, h.DiskBytes, s.Hosts[i].Facts.Record.Release
-		m.DBInUse, m.Quota = h.Member.Counted(), h.Member.Quota
-		m.ValuesVerified, m.RelaysTo = h.Member.Verified, read.Condition.Value.RelaysTo
-		m.Problem = diagnosis.TroubleOf(h, found.Findings)
-		m.Healthy, m.Health = m.Problem == "", string(diagnosis.HealthOf(h, found.Findings))
+	for i, state := range diagnosis.MemberStates(found.Evidence, found.Findings) {
+		// A field of the report stays empty if its reading has failed; the findings name that.
+		m, h := &status.Members[i], &found.Hosts[i]
+		answer, facts, condition := h.Member.OrZero(), h.Facts.OrZero(), h.Condition.OrZero()
+		views[i] = answer.View
+		m.fill(answer.View)
+		m.CertificateExpires, m.History, m.ServerRelease = answer.Expires, h.History.OrZero().History, h.Metrics.OrZero().Release
+		m.DiskFree, m.DiskSize, m.Release = facts.Free, facts.DiskBytes, s.Hosts[i].Facts.Record.Release
+		if db, known := h.Database(); known {
+			m.DBInUse, m.Quota = db.Counted(), db.Quota
+		}
+		m.ValuesVerified, m.RelaysTo = condition.Verified, condition.RelaysTo
+		m.Problem, m.Healthy, m.Health = state.Trouble, state.Trouble == "", string(state.Health)
 	}
-	status.summarize(views, found.Disagreement)
-	status.Findings, status.APIServers = findingsOf(found.Findings), apiServersOf(found.Observation)
+	status.summarize(views, found.Disagreement())
+	status.Findings, status.APIServers = findingsOf(found.Findings), apiServersOf(found.Evidence)
 	f, failed := found.Findings.First()
 	if failed && status.Healthy { // the members alone do not show it
 		status.Problem = f.What
 	}
 	status.Healthy = !failed
-	v := diagnosis.VerdictOf(s.Cluster.Name, found.Observation, found.Findings)
+	v := diagnosis.VerdictOf(s.Cluster.Name, found.Evidence, found.Findings)
 	status.Verdict = &Verdict{Writes: string(v.Writes), Kubernetes: string(v.Kubernetes), Voters: v.Voters, Serving: v.Serving, MayFail: v.MayFail, Text: v.Text}
 	status.Operations = operationsOn(s.Hosts)
 	status.Backups = backupStatusOf(found)

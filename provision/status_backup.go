@@ -47,21 +47,21 @@ func (b *BackupStatus) addNewest(r *collector.Result) {
 			b.Unread = append(b.Unread, u.Place.Name)
 		}
 	}
-	if r.Backup != nil && b.Complete.IsZero() {
+	if r.Setup.BackupTo != "" && b.Complete.IsZero() {
 		b.InLocation = newestIn(catalog.Location)
-		if r.Evidence.Store.State != collector.Present { // an empty location may only be unmounted
-			b.Unread = append(b.Unread, r.Backup.To)
+		if !r.Store.Present() { // an empty location may only be unmounted
+			b.Unread = append(b.Unread, r.Setup.BackupTo)
 		}
 	}
-	if to := r.Evidence.Setup.BackupTo; path.IsAbs(to) && (len(r.Hosts) == 1 || len(r.Findings.With(diagnosis.BackupNotShared)) > 0) {
+	if to := r.Setup.BackupTo; path.IsAbs(to) && (len(r.Hosts) == 1 || len(r.Findings.With(diagnosis.BackupNotShared)) > 0) {
 		b.Directory = to
 	}
 }
 
 func backupStatusOf(r *collector.Result) *BackupStatus {
 	status := &BackupStatus{}
-	if b := r.Backup; b != nil && !mayBeApart(r) {
-		status.Complete, status.Verified, status.Periodic = b.Complete, b.Verified, b.Periodic
+	if b := r.Backup(); b != nil && !mayBeApart(r, b) {
+		status.Complete, status.Verified, status.Periodic = b.Complete, b.Verified, b.SnapshotOnly
 	}
 	for _, f := range r.Findings.With(diagnosis.BackupNotShared, diagnosis.BackupBroken) {
 		problem := f.What + "; " + f.Remedy
@@ -75,9 +75,9 @@ func backupStatusOf(r *collector.Result) *BackupStatus {
 
 // mayBeApart reports whether the backup that the leader calls complete may be on its own disk. WatchStatus reads
 // no directories, so it goes by the followers.
-func mayBeApart(r *collector.Result) bool {
-	if r.Evidence.Setup.Inspects {
+func mayBeApart(r *collector.Result, b *diagnosis.Backup) bool {
+	if r.Setup.Inspects {
 		return r.Findings.WritesApart()
 	}
-	return !r.Backup.Unseen.IsZero() && r.Backup.Complete.After(r.Backup.Unseen)
+	return !b.Unseen.IsZero() && b.Complete.After(b.Unseen)
 }

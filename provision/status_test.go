@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"muster/kvserver/report"
+	"muster/provision/base/reading"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 )
@@ -21,7 +23,9 @@ func TestBackupOnTheDiskOfTheLeaderIsNotCalledComplete(t *testing.T) {
 		"watch, a follower misses some": {false, false, now.Add(-time.Hour), nil},
 	} {
 		r := &collector.Result{Findings: c.found}
-		r.Backup, r.Evidence.Setup.Inspects = &diagnosis.Backup{Complete: now, Unseen: c.unseen}, c.inspects
+		r.Now, r.Setup = now, diagnosis.Setup{BackupTo: "/mnt/backup", Inspects: c.inspects}
+		metrics := map[string]float64{report.BackupComplete: float64(now.Unix()), report.BackupUnseen: float64(c.unseen.Unix())}
+		r.Hosts = []diagnosis.Host{{Metrics: reading.Value(diagnosis.Metrics{Values: metrics})}}
 		if got := backupStatusOf(r); got.Complete.IsZero() == c.complete {
 			t.Errorf("%s: %+v", name, got)
 		}

@@ -24,7 +24,7 @@ const accidentsFile, adviceFile = "testdata/accidents.jsonl", "testdata/advice.g
 // accident is the evidence that muster status has read in an episode of the drill.
 type accident struct {
 	Episode  string
-	Evidence Evidence
+	Evidence diagnosis.Evidence
 }
 
 func decode(t *testing.T, line string) (a accident) {
@@ -66,7 +66,7 @@ func record(t *testing.T) {
 				continue
 			}
 			kinds := map[string]bool{}
-			for _, f := range a.Evidence.Result().Findings {
+			for _, f := range resultOf(a.Evidence).Findings {
 				kinds[fmt.Sprint(f.Code, f.Next.Verb, f.Needs)] = true
 			}
 			if key := fmt.Sprint(kinds); !seen[key] {
@@ -95,8 +95,8 @@ func TestAdviceForRecordedAccidents(t *testing.T) {
 	var got strings.Builder
 	for i, line := range linesOf(t, accidentsFile) {
 		a := decode(t, line)
-		r := a.Evidence.Result()
-		title := fmt.Sprintf("%d, episode %s: %s", i+1, a.Episode, diagnosis.VerdictOf("drill", r.Observation, r.Findings).Text)
+		r := resultOf(a.Evidence)
+		title := fmt.Sprintf("%d, episode %s: %s", i+1, a.Episode, diagnosis.VerdictOf("drill", r.Evidence, r.Findings).Text)
 		fmt.Fprintln(&got, strings.Join(append([]string{title}, advice(r.Findings)...), "\n  "))
 	}
 	if *update {

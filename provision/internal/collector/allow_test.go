@@ -14,6 +14,7 @@ import (
 
 	"muster/kvserver/report"
 	"muster/pki"
+	"muster/provision/base/reading"
 	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/workstation"
@@ -24,7 +25,7 @@ import (
 type decision struct {
 	name string
 	op   diagnosis.Operation
-	seen Evidence
+	seen diagnosis.Evidence
 	want diagnosis.Reason
 }
 
@@ -56,59 +57,64 @@ func last(k *diagnosis.Dependents) *diagnosis.KubeMachine { return &k.Machines[l
 func uses(name string, endpoints ...diagnosis.Endpoint) fact {
 	return func(k *diagnosis.Dependents) {
 		bare(name)(k)
-		last(k).Servers.Value = []diagnosis.KubeServer{{Runs: true, Health: healthOf(nil), Lists: []diagnosis.KubeList{{Endpoints: endpoints}}}}
+		server := diagnosis.KubeServer{Runs: true, Health: healthOf(nil), Lists: []diagnosis.KubeList{{Endpoints: endpoints}}}
+		last(k).Servers = reading.Value([]diagnosis.KubeServer{server})
 	}
 }
 
 func answers(err error) fact {
-	return func(k *diagnosis.Dependents) { last(k).Servers.Value[0].Health = healthOf(err) }
+	return func(k *diagnosis.Dependents) { last(k).Servers.OrZero()[0].Health = healthOf(err) }
 }
 
 func supervised(p diagnosis.Unmanaged) fact {
-	return func(k *diagnosis.Dependents) { last(k).Unmanaged.Value = []diagnosis.Unmanaged{p} }
+	return func(k *diagnosis.Dependents) { last(k).Unmanaged = reading.Value([]diagnosis.Unmanaged{p}) }
 }
 
 func unreadable(k *diagnosis.Dependents) {
-	last(k).Servers = readingOf(last(k).Servers.Value, context.DeadlineExceeded)
+	last(k).Servers = readingOf(last(k).Servers.OrZero(), context.DeadlineExceeded)
 }
-func lacksKey(k *diagnosis.Dependents) { last(k).Servers.Value[0].Obstacle = "its key is missing" }
-func oldCA(k *diagnosis.Dependents)    { last(k).Servers.Value[0].Distrust.Text = "it lacks the new CA" }
+func lacksKey(k *diagnosis.Dependents) { last(k).Servers.OrZero()[0].Obstacle = "its key is missing" }
+func oldCA(k *diagnosis.Dependents) {
+	last(k).Servers.OrZero()[0].Distrust.Text = "it lacks the new CA"
+}
 func oldClient(k *diagnosis.Dependents) {
-	last(k).Servers.Value[0].Untrusted.Text = "it is not from the new CA"
+	last(k).Servers.OrZero()[0].Untrusted.Text = "it is not from the new CA"
 }
-func follows(k *diagnosis.Dependents)     { last(k).Servers.Value[0].Follows = true }
+func follows(k *diagnosis.Dependents)     { last(k).Servers.OrZero()[0].Follows = true }
 func retires(k *diagnosis.Dependents)     { last(k).Retires = true }
 func stacked(k *diagnosis.Dependents)     { k.Stacked = true }
 func isCopy(k *diagnosis.Dependents)      { k.Copy = true }
 func wereRemoved(k *diagnosis.Dependents) { k.Former = true }
-func otherHosts(k *diagnosis.Dependents)  { k.Ledger.Value = diagnosis.Remembered{Unlisted: 3} }
+func otherHosts(k *diagnosis.Dependents)  { k.Ledger = reading.Value(diagnosis.Remembered{Unlisted: 3}) }
 func noLedger(k *diagnosis.Dependents)    { k.Ledger = readingOf(diagnosis.Remembered{}, absent("none")) }
-func unused(k *diagnosis.Dependents)      { k.Store.Value = diagnosis.StoreUse{} }
+func unused(k *diagnosis.Dependents)      { k.Store = reading.Value(diagnosis.StoreUse{}) }
 
 func leased(address string) fact {
 	return func(k *diagnosis.Dependents) {
-		last(k).Servers.Value[0].Lease, k.Store.Value.HasNamespaces = address, true
+		use := k.Store.OrZero()
+		use.HasNamespaces = true
+		last(k).Servers.OrZero()[0].Lease, k.Store = address, reading.Value(use)
 	}
 }
 
 func noRenewals(k *diagnosis.Dependents) {
-	k.Store.Value = diagnosis.StoreUse{HasObjects: true, HasNamespaces: true, HasIdentities: true}
+	k.Store = reading.Value(diagnosis.StoreUse{HasObjects: true, HasNamespaces: true, HasIdentities: true})
 }
 
-func given(facts ...fact) Evidence {
+func given(facts ...fact) diagnosis.Evidence {
 	k := diagnosis.Dependents{
 		Ledger: readingOf(diagnosis.Remembered{Listed: 3}, nil), Store: readingOf(diagnosis.StoreUse{Leases: []string{"192.0.2.7"}, HasObjects: true}, nil),
 	}
 	for _, add := range facts {
 		add(&k)
 	}
-	return Evidence{Dependents: k}
+	return diagnosis.Evidence{Dependents: k}
 }
 
-func founder(data *report.Data, seenCluster string) Evidence {
-	return Evidence{
+func founder(data *report.Data, seenCluster string) diagnosis.Evidence {
+	return diagnosis.Evidence{
 		Ledger: readingOf(workstation.Ledger{ClusterID: seenCluster}, nil),
-		Hosts:  []HostReadings{{Name: "a", Facts: readingOf(diagnosis.Host{}, nil), Data: readingOf(Data{Found: data}, nil)}},
+		Hosts:  []diagnosis.Host{{Name: "a", Facts: readingOf(diagnosis.Facts{}, nil), Data: readingOf(diagnosis.Data{Found: data}, nil)}},
 	}
 }
 
@@ -152,7 +158,7 @@ func interruptions() []decision {
 func removals() []decision {
 	remove, readdress := onA(diagnosis.Remove), onA(diagnosis.Readdress)
 	return []decision{
-		{"a silent member of a colleague", onA(diagnosis.Prune), Evidence{Outsiders: []Outsider{{Name: "a", Led: refused}}}, diagnosis.InventoryOutdated},
+		{"a silent member of a colleague", onA(diagnosis.Prune), diagnosis.Evidence{Unlisted: []diagnosis.UnlistedMember{{Name: "a", Led: refused}}}, diagnosis.InventoryOutdated},
 		{"one of its members", remove, given(uses("b", going, staying)), ""},
 		{"its last member", remove, given(uses("b", going)), diagnosis.APIServerCutOff},
 		{"the last member of one of two", remove, given(uses("b", going), uses("c", staying)), diagnosis.APIServerCutOff},
@@ -209,14 +215,14 @@ func withdrawals() []decision {
 
 func harms() []decision {
 	now := time.Date(2027, 1, 5, 12, 0, 0, 0, time.UTC)
-	exported := func(c pki.Copy) Evidence {
+	exported := func(c pki.Copy) diagnosis.Evidence {
 		c.Path = "clients/calico.crt"
-		return Evidence{Now: now, Copies: readingOf([]pki.Copy{c}, nil)}
+		return diagnosis.Evidence{Now: now, Exports: readingOf([]pki.Copy{c}, nil)}
 	}
-	connected := func(c report.ClientCertificate) Evidence {
+	connected := func(c report.ClientCertificate) diagnosis.Evidence {
 		c.Name, c.Address = "calico", "192.0.2.9"
-		host := HostReadings{Name: "a", Condition: readingOf(report.Condition{Clients: []report.ClientCertificate{c}}, nil)}
-		return Evidence{Now: now, Hosts: []HostReadings{host}}
+		host := diagnosis.Host{Name: "a", Condition: readingOf(report.Condition{Clients: []report.ClientCertificate{c}}, nil)}
+		return diagnosis.Evidence{Now: now, Hosts: []diagnosis.Host{host}}
 	}
 	leave := func(l diagnosis.Leavers) diagnosis.Operation {
 		return diagnosis.Operation{Action: diagnosis.Uninstall, Leavers: l}
@@ -255,7 +261,7 @@ func decisions() []decision {
 	return slices.Concat(interruptions(), removals(), withdrawals(), harms())
 }
 
-func reasonOf(op diagnosis.Operation, o diagnosis.Observation) diagnosis.Reason {
+func reasonOf(op diagnosis.Operation, o diagnosis.Evidence) diagnosis.Reason {
 	if refusal, ok := errors.AsType[*diagnosis.Refusal](diagnosis.Allow(op, o)); ok {
 		return refusal.Reason
 	}
@@ -264,7 +270,7 @@ func reasonOf(op diagnosis.Operation, o diagnosis.Observation) diagnosis.Reason 
 
 func TestDecisionsBeforeHarmfulSteps(t *testing.T) {
 	for _, c := range decisions() {
-		if seen := c.seen.observe().Observation; reasonOf(c.op, seen) != c.want {
+		if seen := c.seen; reasonOf(c.op, seen) != c.want {
 			t.Errorf("%s: got %q (%v), want %q", c.name, reasonOf(c.op, seen), diagnosis.Allow(c.op, seen), c.want)
 		}
 	}
@@ -278,9 +284,13 @@ func TestADamagedLedgerIsNoEmptyOne(t *testing.T) {
 	if err := os.Mkdir(workstation.Dir(cluster), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	for text, want := range map[string]diagnosis.State{"{": Failed, `{"format": 1}`: Absent, `{"format": 1, "members": [{}]}`: Present} {
+	for text, want := range map[string]func(Reading[diagnosis.Remembered]) bool{
+		"{":                              Reading[diagnosis.Remembered].Failed,
+		`{"format": 1}`:                  Reading[diagnosis.Remembered].Absent,
+		`{"format": 1, "members": [{}]}`: Reading[diagnosis.Remembered].Present,
+	} {
 		writeFile(t, workstation.LedgerPath(cluster), text)
-		if got := Remembered(cluster); got.State != want {
+		if got := Remembered(cluster); !want(got) {
 			t.Errorf("%s: got %+v", text, got)
 		}
 	}
@@ -289,7 +299,7 @@ func TestADamagedLedgerIsNoEmptyOne(t *testing.T) {
 func TestARefusalKeepsTheFixOfAFailedReading(t *testing.T) {
 	e := given(bare("b"))
 	last(&e.Dependents).Servers = readingOf([]diagnosis.KubeServer(nil), hint.Add(errors.New("host key is not known"), "run muster trust"))
-	if fix := hint.Of(diagnosis.Allow(onA(diagnosis.Remove), e.observe().Observation)); !strings.HasPrefix(fix, "run muster trust") {
+	if fix := hint.Of(diagnosis.Allow(onA(diagnosis.Remove), e)); !strings.HasPrefix(fix, "run muster trust") {
 		t.Errorf("the hint is %q", fix)
 	}
 }

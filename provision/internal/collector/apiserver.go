@@ -25,36 +25,32 @@ type APIServerHost struct {
 	Connect func(context.Context) (*remote.Host, error)
 }
 
-// APIServerReadings is the reading of such a machine.
-type APIServerReadings struct {
-	Name       string
-	APIServers Reading[[]diagnosis.APIServer]  `json:",omitzero"`
-	StaticPods Reading[[]diagnosis.StaticPod]  `json:",omitzero"`
-	Endpoint   Reading[diagnosis.KubeEndpoint] `json:",omitzero"`
-	// Keys is asked for only if the inventory has kubernetes.saveKeys.
-	Keys Reading[[]diagnosis.KubernetesKeys] `json:",omitzero"`
-
-	// encryption has the EncryptionConfiguration for each of Keys. It is not exported, because the evidence is logged.
-	encryption [][]byte
+// ReadAPIServers reads the kube-apiservers of a cluster.
+func ReadAPIServers(ctx context.Context, owner ControlPlane, machines []APIServerHost) []diagnosis.APIServerHost {
+	read, _ := readAPIServers(ctx, owner, machines)
+	return read
 }
 
-// ReadAPIServers reads the kube-apiservers of a cluster.
-func ReadAPIServers(ctx context.Context, owner ControlPlane, callers []APIServerHost) []APIServerReadings {
-	read := make([]APIServerReadings, len(callers))
+// encryptionConfigs are those of a machine, one for each of its keys. They are no part of the evidence, which is logged.
+type encryptionConfigs [][]byte
+
+func readAPIServers(ctx context.Context, owner ControlPlane, machines []APIServerHost) ([]diagnosis.APIServerHost, []encryptionConfigs) {
+	read, configs := make([]diagnosis.APIServerHost, len(machines)), make([]encryptionConfigs, len(machines))
 	var all sync.WaitGroup
-	for i, c := range callers {
+	for i, c := range machines {
 		all.Go(func() {
-			read[i] = APIServerReadings{Name: c.Name, APIServers: readingOf(c.read(ctx, owner))}
-			if !owner.IsCopy && read[i].APIServers.State == Present {
-				c.readKubeadm(ctx, &read[i])
+			read[i] = diagnosis.APIServerHost{Name: c.Name, APIServers: readingOf(c.read(ctx, owner))}
+			if owner.IsCopy || !read[i].APIServers.Present() {
+				return
 			}
-			if kubekeys.Wanted(owner.Cluster) && !owner.IsCopy && read[i].APIServers.State == Present {
-				read[i].Keys = readingOf(c.compareKeys(ctx, owner, &read[i]))
+			c.readKubeadm(ctx, &read[i])
+			if kubekeys.Wanted(owner.Cluster) {
+				read[i].Keys = readingOf(c.compareKeys(ctx, owner, &configs[i]))
 			}
 		})
 	}
 	all.Wait()
-	return read
+	return read, configs
 }
 
 // Fails reports whether the machine has a kube-apiserver that has been started, and is not known to work.
@@ -141,9 +137,11 @@ func (c APIServerHost) withoutProcess(
 func (c APIServerHost) examine(
 	ctx context.Context, host *remote.Host, owner ControlPlane, p Component, a *diagnosis.APIServer,
 ) (err error) {
+	var health error
 	together(func() { err = owner.tryConnections(ctx, host, p, a) }, func() {
 		if a.Stopped == "" {
-			noteHealth(a, p.Ask(ctx, host), len(owner.Cluster.Resources()) == 0)
+			health = p.Ask(ctx, host)
+			noteHealth(a, health, len(owner.Cluster.Resources()) == 0)
 		}
 	})
 	if err == nil {
@@ -152,7 +150,7 @@ func (c APIServerHost) examine(
 	if err != nil || !p.Supervised() {
 		return err
 	}
-	p.noteHang(a)
+	p.noteHang(a, health)
 	works := a.Stopped == "" && a.NotReady == "" && !a.NoStore
 	if !works || time.Since(p.Started) < diagnosis.CrashWindow {
 		// A failure is known without the log. Repeated crashes of one that works now are not.
@@ -172,9 +170,9 @@ func (p Component) lastRun(ctx context.Context, host *remote.Host, works bool) (
 }
 
 // noteHang offers a restart for a kube-apiserver that does not answer. Its port is open long before its start is complete.
-func (p Component) noteHang(a *diagnosis.APIServer) {
+func (p Component) noteHang(a *diagnosis.APIServer, health error) {
 	switch {
-	case p.PID == "" || a.Fails || !timeout.MatchString(a.NotReady):
+	case p.PID == "" || a.Fails || !isTimeout(health):
 	case time.Since(p.Started).Abs() < startTime:
 		a.NotReady += "; it has just started, and may need a minute"
 	default:
@@ -198,8 +196,8 @@ func noteHealth(a *diagnosis.APIServer, answer error, isMainStore bool) {
 		a.NoStore = true
 	case errors.Is(answer, ErrNoOverride) && isMainStore:
 		a.NoOverride = true
-	case health.State != Present:
-		a.NotReady, a.Fails = health.Error, health.State == Absent
+	case !health.Present():
+		a.NotReady, a.Fails = health.Reason(), health.Absent()
 	}
 }
 

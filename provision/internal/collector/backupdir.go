@@ -38,12 +38,12 @@ func (h *Host) lookAtBackupDir(ctx context.Context, dir string, objects ...strin
 // file server answers for a name that is new to the host, whereas the host may have cached a list.
 func (c *reader) readBackupDirs(ctx context.Context) {
 	dir := c.Setup.BackupTo
-	if !path.IsAbs(dir) || c.Setup.Spared || len(c.hosts) < 2 {
+	if !path.IsAbs(dir) || c.Setup.ReadOnlyLocation || len(c.hosts) < 2 {
 		return
 	}
-	c.each(func(h *Host, to *HostReadings) {
+	c.each(func(h *Host, to *diagnosis.Host) {
 		// The inventory may be ahead of the unit, except at the end of an operation.
-		usesDir := !c.o.Inspects || to.Sent.State == Present || strings.Contains(h.Facts.Files[h.unit().Path].Text, dir)
+		usesDir := !c.o.Inspects || to.UploadStatus.Present() || strings.Contains(h.Facts.Files[h.unit().Path].Text, dir)
 		if h.Remote == nil || !usesDir || needRoot(h.Remote) != nil {
 			return
 		}
@@ -52,13 +52,13 @@ func (c *reader) readBackupDirs(ctx context.Context) {
 	})
 	var objects []string
 	for _, h := range c.Hosts {
-		if newest := h.BackupDir.Value.Newest; newest != "" && !slices.Contains(objects, newest) {
+		if newest := h.BackupDir.OrZero().Newest; newest != "" && !slices.Contains(objects, newest) {
 			objects = append(objects, newest)
 		}
 	}
-	c.each(func(h *Host, to *HostReadings) {
-		seen := to.BackupDir.Value
-		if to.BackupDir.State != Present || len(objects) == 0 {
+	c.each(func(h *Host, to *diagnosis.Host) {
+		seen := to.BackupDir.OrZero()
+		if !to.BackupDir.Present() || len(objects) == 0 {
 			return
 		}
 		var err error
@@ -70,12 +70,12 @@ func (c *reader) readBackupDirs(ctx context.Context) {
 }
 
 // ReadBackupDirs reads only what diagnosis.OfBackupDirs needs, after an operation that has installed the units.
-func ReadBackupDirs(ctx context.Context, s Target) diagnosis.Observation {
+func ReadBackupDirs(ctx context.Context, s Target) diagnosis.Evidence {
 	c := newReader(s)
-	c.Setup.BackupTo, c.Setup.Periodic = s.Cluster.Backup.To, s.Cluster.SendsSnapshots()
-	c.each(func(h *Host, to *HostReadings) {
-		to.Facts = readingOf(diagnosis.Host{Restart: restartCommand(h.unit().Name, "")}, nil)
+	c.Setup.BackupTo, c.Setup.SnapshotOnly = s.Cluster.Backup.To, s.Cluster.SendsSnapshots()
+	c.each(func(h *Host, to *diagnosis.Host) {
+		to.Facts = readingOf(diagnosis.Facts{Restart: restartCommand(h.unit().Name, "")}, nil)
 	})
 	c.readBackupDirs(ctx)
-	return c.observe().Observation
+	return c.Evidence
 }

@@ -38,7 +38,7 @@ func (c *reader) cloneOf(ctx context.Context, h *Host) (string, error) {
 		where = locate(installed, h.Facts, func(base string) float64 {
 			metrics := metricsOf(outward(h, base).get(ctx, c.client, base+"/metrics"))
 			err = cmp.Or(err, metrics.Err())
-			return metrics.Value.Values[report.ProcessStart]
+			return metrics.OrZero().Values[report.ProcessStart]
 		}, func() (actual.Facts, error) {
 			want := h.Want
 			want.Binaries, want.Links = nil, nil

@@ -13,7 +13,7 @@ func TestCommandsForRecordedAccidents(t *testing.T) {
 	const file = "testdata/commands.golden"
 	var got strings.Builder
 	for i, line := range linesOf(t, accidentsFile) {
-		r := decode(t, line).Evidence.Result()
+		r := resultOf(decode(t, line).Evidence)
 		fmt.Fprintf(&got, "%d:\n%s%s%s", i+1, statusOf(r), doctorOf(r), planOf(r))
 	}
 	if *update {
@@ -25,10 +25,10 @@ func TestCommandsForRecordedAccidents(t *testing.T) {
 }
 
 func statusOf(r *Result) string {
-	text := fmt.Sprintf("  status: %+v\n", diagnosis.VerdictOf("drill", r.Observation, r.Findings))
-	for _, h := range r.Hosts {
-		if trouble := diagnosis.TroubleOf(h, r.Findings); trouble != "" {
-			text += fmt.Sprintf("  status: %s: %s\n", h.Name, trouble)
+	text := fmt.Sprintf("  status: %+v\n", diagnosis.VerdictOf("drill", r.Evidence, r.Findings))
+	for i, m := range diagnosis.MemberStates(r.Evidence, r.Findings) {
+		if m.Trouble != "" {
+			text += fmt.Sprintf("  status: %s: %s\n", r.Hosts[i].Name, m.Trouble)
 		}
 	}
 	return text
@@ -60,7 +60,7 @@ func planOf(r *Result) (text string) {
 			text += fmt.Sprintf("  plan: leaves out %s for %s\n", h.Name, f.Code)
 		}
 		restart := diagnosis.Operation{Action: diagnosis.Restart, Names: []string{h.Name}}
-		if err := diagnosis.Allow(restart, r.Observation); err != nil {
+		if err := diagnosis.Allow(restart, r.Evidence); err != nil {
 			text += fmt.Sprintf("  plan: %v\n", err)
 		}
 	}

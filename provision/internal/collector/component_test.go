@@ -1,6 +1,7 @@
 package collector
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -74,7 +75,7 @@ func TestOwnProcesses(t *testing.T) {
 func TestStartingAPIServerIsNotKilled(t *testing.T) {
 	for age, want := range map[time.Duration]string{0: "", time.Hour: "kill -KILL 7"} {
 		a := diagnosis.APIServer{NotReady: "no answer within 5s"}
-		Component{PID: "7", Pod: true, Started: time.Now().Add(-age)}.noteHang(&a)
+		Component{PID: "7", Pod: true, Started: time.Now().Add(-age)}.noteHang(&a, context.DeadlineExceeded)
 		if a.Restart != want {
 			t.Errorf("%v after its start: %q", age, a.Restart)
 		}

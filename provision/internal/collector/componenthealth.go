@@ -103,7 +103,7 @@ func healthOf(err error) Reading[bool] {
 	case isRefusal(err):
 		return readingOf(false, absent("it does not listen"))
 	case errors.Is(err, ErrNoStore) || errors.Is(err, ErrNoOverride):
-		return readingOf(false, absence{err})
+		return readingOf(false, absent("%w", err))
 	}
 	return readingOf(false, err)
 }

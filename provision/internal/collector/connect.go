@@ -79,10 +79,10 @@ func settle(ctx context.Context, host *remote.Host, c *diagnosis.Connection, sai
 		return
 	}
 	switch open := (Store{URL: c.Address}).Try(ctx, host); {
-	case open.State == Present:
+	case open.Present():
 		return
-	case open.State == Absent:
-		c.Error = open.Error
+	case open.Absent():
+		c.Error = open.Reason()
 	case strings.HasSuffix(strings.TrimSpace(said), "exit status 124"):
 		c.Error = "no answer"
 	default: // only SSH may have failed

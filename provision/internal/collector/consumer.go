@@ -23,7 +23,7 @@ func (c *reader) findLargestConsumer(ctx context.Context, found diagnosis.Findin
 	}
 	var members []keyusage.Member
 	for i, h := range c.hosts {
-		if c.Hosts[i].Member.State == Present && h.Remote != nil {
+		if c.Hosts[i].Member.Present() && h.Remote != nil {
 			members = append(members, keyusage.Member{
 				Name: h.Name, URL: h.Serving.ClientURL, TLS: c.client, Dial: connpool.Through(h.Remote).DialContext,
 			})

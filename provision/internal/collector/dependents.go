@@ -29,14 +29,14 @@ type Step struct {
 func Remembered(cluster *inventory.Cluster) Reading[diagnosis.Remembered] {
 	ledger := ReadLedger(cluster)
 	var count diagnosis.Remembered
-	for _, m := range ledger.Value.Members {
+	for _, m := range ledger.OrZero().Members {
 		if slices.ContainsFunc(cluster.Hosts, func(h inventory.Host) bool { return h.ClientURL() == m.ClientURL }) {
 			count.Listed++
 		} else {
 			count.Unlisted++
 		}
 	}
-	if ledger.Err() == nil && len(ledger.Value.Members) == 0 {
+	if ledger.Err() == nil && len(ledger.OrZero().Members) == 0 {
 		return readingOf(count, absent("this workstation has no ledger of its members"))
 	}
 	return readingOf(count, ledger.Err())

@@ -55,13 +55,13 @@ func (s Step) readEndpoints(ctx context.Context, host *remote.Host, l StoreList)
 
 func (s Step) readEndpoint(ctx context.Context, host *remote.Host, store Store) diagnosis.Endpoint {
 	e := diagnosis.Endpoint{Address: store.Address(), Goes: store.Role != OtherStore && s.goes(store.Member), Open: store.Try(ctx, host)}
-	if e.Open.State != Present || e.Goes || store.Role == StayingMember {
+	if !e.Open.Present() || e.Goes || store.Role == StayingMember {
 		return e
 	}
 	if store.Role == OtherStore {
 		e.Balancer = readingOf(s.readBalancer(ctx, host, store))
 	}
-	if !e.Balancer.Value.OnlyGoing && store.Misnamed(ctx, host) {
+	if !e.Balancer.OrZero().OnlyGoing && store.Misnamed(ctx, host) {
 		e.Open = readingOf(false, absent("the certificate at %s lacks that address", e.Address))
 	}
 	return e

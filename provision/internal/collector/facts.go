@@ -14,6 +14,7 @@ import (
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/host/actual"
 	"muster/provision/internal/host/desired"
+	"muster/provision/internal/host/phase"
 	"muster/provision/internal/host/planning"
 	"muster/provision/remote"
 )
@@ -34,7 +35,7 @@ func ReadFacts(ctx context.Context, host *remote.Host, want desired.Host, probe 
 }
 
 // factsOf takes over what a host has said about itself.
-func (c *reader) factsOf(h *Host, owner Owner) (to diagnosis.Host, err error) {
+func (c *reader) factsOf(h *Host, owner Owner, unfinished phase.State) (to diagnosis.Facts, err error) {
 	if h.Remote == nil {
 		return to, h.Err
 	}
@@ -42,8 +43,7 @@ func (c *reader) factsOf(h *Host, owner Owner) (to diagnosis.Host, err error) {
 	to.Mismatch, to.Distrusts = owner.Mismatch(h.Name, f), c.distrusts(h)
 	to.FormerCA = to.Distrusts && owner.Trusts(f)
 	to.Unprivileged = h.Remote.Privilege().Problem != ""
-	clock := diagnosis.ClockOf(f.ClockOffset, f.ClockError)
-	to.ClockOffset, to.ClockError = clock.Offset, clock.Error
+	to.Clock = diagnosis.ClockOf(f.ClockOffset, f.ClockError)
 	to.Installation, to.Unfit = installationOf(h), h.Unfit
 
 	to.Unit, to.UnitState = unit.Title(), f.Unit.Active
@@ -75,7 +75,7 @@ func (c *reader) factsOf(h *Host, owner Owner) (to diagnosis.Host, err error) {
 	}
 
 	to.ClusterID, to.MemberID, to.CA = f.Record.ClusterID, f.Record.MemberID, f.Record.CA
-	to.OtherEtcd, to.Rivals = runsOtherEtcd(h), Rivals(f, h.Want.Member)
+	to.OtherEtcd, to.ConflictingUnits = runsOtherEtcd(h), Rivals(f, h.Want.Member)
 	to.Replaces, to.Restored = strings.Split(f.Record.Replaces, ","), f.Record.Restored
 	to.GuardRefuses = f.Guard.Refuses && f.Record.ClusterID != "" && strings.HasPrefix(f.Guard.Target, h.Want.Member.DataDir+"/")
 	if f.Guard.Refuses && path.Base(f.Guard.Target) == "member.json" {
@@ -96,6 +96,7 @@ func (c *reader) factsOf(h *Host, owner Owner) (to diagnosis.Host, err error) {
 
 	to.HasData, to.MemberFile = f.Data == actual.DataFilled || f.Data == actual.DataLink, f.MemberFile
 	to.MissingMount, to.Free, to.DiskBytes = f.MissingMount, f.Free["data"], f.DataDiskBytes
+	c.noteUnfinished(h, unfinished, &to)
 	return to, nil
 }
 

@@ -1,11 +1,11 @@
 package collector
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -14,41 +14,50 @@ import (
 	"muster/provision/internal/diagnosis"
 )
 
-// readings returns the readings that have succeeded, by their path.
-func readings(v reflect.Value, at string, found map[string]reflect.Value) map[string]reflect.Value {
-	switch {
-	case strings.HasPrefix(v.Type().Name(), "Reading["):
-		if state := v.FieldByName("State").Interface(); state == Present || state == Absent {
+// readings returns the readings that have succeeded in the JSON form of some evidence, by their path.
+func readings(v any, at string, found map[string]map[string]any) map[string]map[string]any {
+	switch v := v.(type) {
+	case []any:
+		for i, item := range v {
+			readings(item, fmt.Sprintf("%s[%d]", at, i), found)
+		}
+	case map[string]any:
+		if v["State"] == "present" || v["State"] == "absent" {
 			found[at] = v
-			readings(v.FieldByName("Value"), at, found)
+			return readings(v["Value"], at, found)
 		}
-	case v.Kind() == reflect.Slice:
-		for i := range v.Len() {
-			readings(v.Index(i), fmt.Sprintf("%s[%d]", at, i), found)
-		}
-	case v.Kind() == reflect.Struct && strings.HasPrefix(v.Type().PkgPath(), "muster/provision/internal/"):
-		for i := range v.NumField() {
-			readings(v.Field(i), at+"."+v.Type().Field(i).Name, found)
+		for name, field := range v {
+			readings(field, at+"."+name, found)
 		}
 	}
 	return found
 }
 
+func asTree(e diagnosis.Evidence) (tree any) {
+	text, _ := json.Marshal(e)
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber() // the IDs have 64 bits
+	decoder.Decode(&tree)
+	return tree
+}
+
+func readingsOf(e diagnosis.Evidence) []string {
+	return slices.Sorted(maps.Keys(readings(asTree(e), "", map[string]map[string]any{})))
+}
+
 func failure(reading string) string { return "<" + reading + " has failed>" }
 
 // without returns the evidence with some failed readings.
-func without(e Evidence, names ...string) Evidence {
-	e.Hosts, e.Outsiders, e.Former = slices.Clone(e.Hosts), slices.Clone(e.Outsiders), slices.Clone(e.Former)
-	text, _ := json.Marshal(e.Dependents)
-	e.Dependents = diagnosis.Dependents{}
-	json.Unmarshal(text, &e.Dependents)
-	all := readings(reflect.ValueOf(&e).Elem(), "", map[string]reflect.Value{})
+func without(e diagnosis.Evidence, names ...string) (changed diagnosis.Evidence) {
+	tree := asTree(e)
+	all := readings(tree, "", map[string]map[string]any{})
 	for _, name := range names {
-		all[name].SetZero()
-		all[name].FieldByName("State").SetString(string(Failed))
-		all[name].FieldByName("Error").SetString(failure(name))
+		clear(all[name])
+		all[name]["State"], all[name]["Error"] = "failed", failure(name)
 	}
-	return e
+	text, _ := json.Marshal(tree)
+	json.Unmarshal(text, &changed)
+	return changed
 }
 
 // harm ranks the most destructive command. With unattended, only those count that need no person.
@@ -72,21 +81,21 @@ var exceptions = []struct {
 	actions []diagnosis.Action
 	reading string
 	// applies is nil for always.
-	applies func(after diagnosis.Observation) bool
+	applies func(after diagnosis.Evidence) bool
 }{
 	// It is the last resort, and its confirmation names each gap.
 	{actions: []diagnosis.Action{diagnosis.Salvage}},
 	// A member that does not name its clients must still be restarted, and the others name those that use all members.
 	{actions: []diagnosis.Action{diagnosis.Disconnect}, reading: ".Condition"},
 	// One machine that is away must not stop all work while another kube-apiserver is known to keep Kubernetes up.
-	{[]diagnosis.Action{diagnosis.Interrupt, diagnosis.Remove, diagnosis.Readdress}, ".Servers", func(after diagnosis.Observation) bool {
+	{[]diagnosis.Action{diagnosis.Interrupt, diagnosis.Remove, diagnosis.Readdress}, ".Servers", func(after diagnosis.Evidence) bool {
 		return slices.ContainsFunc(after.Dependents.Machines, func(m diagnosis.KubeMachine) bool {
-			return m.Name != "a" && len(m.Servers.Value) > 0 && m.Servers.Value[0].Health.Value && m.Servers.Value[0].CutOff(true) < 0
+			return m.Name != "a" && len(m.Servers.OrZero()) > 0 && m.Servers.OrZero()[0].Health.OrZero() && m.Servers.OrZero()[0].CutOff(true) < 0
 		})
 	}},
 }
 
-func isException(op diagnosis.Operation, reading string, after diagnosis.Observation) bool {
+func isException(op diagnosis.Operation, reading string, after diagnosis.Evidence) bool {
 	for _, e := range exceptions {
 		if slices.Contains(e.actions, op.Action) && strings.HasSuffix(reading, e.reading) && (e.applies == nil || e.applies(after)) {
 			return true
@@ -96,12 +105,12 @@ func isException(op diagnosis.Operation, reading string, after diagnosis.Observa
 }
 
 // everyOperation has each action for each member that the evidence names, and for all hosts at once.
-func everyOperation(o diagnosis.Observation) (all []diagnosis.Operation) {
+func everyOperation(o diagnosis.Evidence) (all []diagnosis.Operation) {
 	var names []string
 	for _, h := range o.Hosts {
 		names = append(names, h.Name)
 	}
-	for _, s := range o.Strangers {
+	for _, s := range o.SilentUnlisted() {
 		names = append(names, s.Name)
 	}
 	for action := range diagnosis.Actions {
@@ -115,11 +124,11 @@ func everyOperation(o diagnosis.Observation) (all []diagnosis.Operation) {
 
 func permissionsWithFailedReadings(t *testing.T) {
 	refusedOnce := map[diagnosis.Action]bool{}
-	check := func(title string, e Evidence, operations ...diagnosis.Operation) {
-		before := e.observe().Observation
+	check := func(title string, e diagnosis.Evidence, operations ...diagnosis.Operation) {
+		before := e
 		refused := slices.DeleteFunc(slices.Clone(operations), func(op diagnosis.Operation) bool { return reasonOf(op, before) == "" })
-		for name := range readings(reflect.ValueOf(&e).Elem(), "", map[string]reflect.Value{}) {
-			after := without(e, name).observe().Observation
+		for _, name := range readingsOf(e) {
+			after := without(e, name)
 			for _, op := range refused {
 				refusedOnce[op.Action] = true
 				if reasonOf(op, after) == "" && !isException(op, name, after) {
@@ -137,7 +146,7 @@ func permissionsWithFailedReadings(t *testing.T) {
 	}
 	for i, line := range linesOf(t, accidentsFile) {
 		e := decode(t, line).Evidence
-		check(fmt.Sprint("accident ", i+1), e, everyOperation(e.observe().Observation)...)
+		check(fmt.Sprint("accident ", i+1), e, everyOperation(e)...)
 	}
 	for action := range diagnosis.Actions {
 		if !refusedOnce[action] {
@@ -151,7 +160,7 @@ func adviceWithFailedReadings(t *testing.T) {
 	const pairs = 40
 	for i, line := range linesOf(t, accidentsFile) {
 		e := decode(t, line).Evidence
-		names := slices.Sorted(maps.Keys(readings(reflect.ValueOf(&e).Elem(), "", map[string]reflect.Value{})))
+		names := readingsOf(e)
 		var cases [][]string
 		for _, name := range names {
 			cases = append(cases, []string{name})
@@ -159,9 +168,9 @@ func adviceWithFailedReadings(t *testing.T) {
 		for range pairs {
 			cases = append(cases, []string{names[random.IntN(len(names))], names[random.IntN(len(names))]})
 		}
-		before := e.Result()
+		before := resultOf(e)
 		for _, failed := range cases {
-			after := without(e, failed...).Result()
+			after := resultOf(without(e, failed...))
 			if fault := compareAdvice(before, after, failed); fault != "" {
 				t.Errorf("accident %d without %s: %s\nbefore: %q\nafter:  %q", i+1, failed, fault, advice(before.Findings), advice(after.Findings))
 				break
@@ -173,7 +182,7 @@ func adviceWithFailedReadings(t *testing.T) {
 func compareAdvice(before, after *Result, failed []string) (fault string) {
 	text := fmt.Sprint(after.Findings)
 	named := slices.ContainsFunc(failed, func(name string) bool { return strings.Contains(text, failure(name)) })
-	was, is := diagnosis.VerdictOf("", before.Observation, before.Findings), diagnosis.VerdictOf("", after.Observation, after.Findings)
+	was, is := diagnosis.VerdictOf("", before.Evidence, before.Findings), diagnosis.VerdictOf("", after.Evidence, after.Findings)
 	switch {
 	case len(advice(before.Findings)) > 0 && len(advice(after.Findings)) == 0:
 		return "the cluster turns green"

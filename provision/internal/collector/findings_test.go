@@ -13,10 +13,10 @@ func TestFindingsForRecordedAccidents(t *testing.T) {
 	const file = "testdata/findings.golden"
 	var got strings.Builder
 	for i, line := range linesOf(t, accidentsFile) {
-		r := decode(t, line).Evidence.Result()
+		r := resultOf(decode(t, line).Evidence)
 		fmt.Fprintf(&got, "%d:", i+1)
-		for _, h := range r.Hosts {
-			fmt.Fprintf(&got, " %s", diagnosis.HealthOf(h, r.Findings))
+		for _, m := range diagnosis.MemberStates(r.Evidence, r.Findings) {
+			fmt.Fprintf(&got, " %s", m.Health)
 		}
 		for _, f := range r.Findings {
 			fmt.Fprintf(&got, "\n  %s %s (warning %t, blocks %t, rebuilds %t, needs %q): %s\n    %s\n    %s", f.Where, f.Code, f.Warning, f.Blocks, f.Rebuilds, f.Needs, f.Next, f.What, f.Remedy)

@@ -23,16 +23,16 @@ const (
 )
 
 // compareKeys has all serving members hash their keys at one revision.
-func (c *reader) compareKeys(ctx context.Context, seen *Result) {
+func (c *reader) compareKeys(ctx context.Context, seen diagnosis.Evidence) {
 	var clients []*clientv3.Client
 	var hosts []int
 	var gib int64
 	readsAll := false
 	var limit time.Duration
-	outcasts := diagnosis.Outcasts(seen.Observation)
+	outcasts := diagnosis.Outcasts(seen)
 	for i, h := range c.hosts {
-		m := seen.Hosts[i].Member
-		if isOwn := m.ID != "" && !slices.Contains(outcasts, h.Name); c.o.Hashes && m.Serves && isOwn && c.Hosts[i].Member.Value.OwnRoute {
+		read := &seen.Hosts[i]
+		if isOwn := read.Answers() && !slices.Contains(outcasts, h.Name); c.o.Hashes && read.Serves() && isOwn && read.Member.OrZero().OwnRoute {
 			client, done, err := through(h).client(h.Serving.ClientURL, c.client)
 			if err != nil {
 				c.Hosts[i].Hash = readingOf("", err)
@@ -41,8 +41,8 @@ func (c *reader) compareKeys(ctx context.Context, seen *Result) {
 			defer func() { done(c.Hosts[i].Hash.Err()) }()
 			limit = max(limit, h.Remote.Limit(callTimeout))
 			clients, hosts = append(clients, client.Client), append(hosts, i)
-			gib = max(gib, m.InUse>>30)
-			readsAll = readsAll || !c.Hosts[i].Metrics.Value.hashesSums()
+			gib = max(gib, read.Member.OrZero().View.DBInUse>>30)
+			readsAll = readsAll || !c.Hosts[i].Metrics.Is(hashesSums)
 		}
 	}
 	if len(clients) < 2 {

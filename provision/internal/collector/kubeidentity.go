@@ -14,14 +14,6 @@ import (
 	"muster/provision/internal/etcd/connpool"
 )
 
-// Held is the Kubernetes that a cluster has at the prefix in the ledger, or else at that of its kube-apiservers.
-type Held struct {
-	diagnosis.Kubernetes
-	ClusterID string
-	// Known is that of the state file or the hosts; zero if they describe another cluster, or a person has given it up.
-	Known diagnosis.Kubernetes `json:",omitzero"`
-}
-
 // getFrom reads keys at the member of a host, without a quorum.
 func (c *reader) getFrom(ctx context.Context, h *Host) Get {
 	return func(key string, options ...clientv3.OpOption) (*clientv3.GetResponse, error) {
@@ -32,37 +24,37 @@ func (c *reader) getFrom(ctx context.Context, h *Host) Get {
 	}
 }
 
-func (h HostReadings) answersReads() bool {
-	return h.Member.Value.Led() && h.Member.Value.OwnRoute && !h.Member.Value.Denied
+func answersReads(h diagnosis.Host) bool {
+	return h.Member.OrZero().Led() && h.Member.OrZero().OwnRoute && !h.Member.OrZero().Denied
 }
 
 // readHeld asks the member that has come furthest.
 func (c *reader) readHeld(ctx context.Context) {
 	at := -1
 	for i, h := range c.Hosts {
-		if h.answersReads() && (at < 0 || h.Member.Value.View.Revision > c.Hosts[at].Member.Value.View.Revision) {
+		if answersReads(h) && (at < 0 || h.Member.OrZero().View.Revision > c.Hosts[at].Member.OrZero().View.Revision) {
 			at = i
 		}
 	}
 	if at < 0 || c.Setup.Partial {
 		return
 	}
-	held := Held{ClusterID: hexID(c.Hosts[at].Member.Value.View.ClusterID)}
+	held := diagnosis.KubeIdentity{ClusterID: hexID(c.Hosts[at].Member.OrZero().View.ClusterID)}
 	if !c.o.NewKubernetes {
-		held.Known = c.knownKubernetes(held.ClusterID, c.Hosts[at].History.Value.History)
+		held.Known = c.knownKubernetes(held.ClusterID, c.Hosts[at].History.OrZero().History)
 	}
 	held.Prefix, held.Neighbours = held.Known.Prefix, held.Known.Neighbours
 	if held.Known.Created == 0 {
 		held.Prefix, held.Neighbours = c.firstPrefix()
 	}
-	err := held.read(c.getFrom(ctx, c.hosts[at]), c.Now)
-	c.Held = readingOf(held, err)
+	err := readIdentity(&held, c.getFrom(ctx, c.hosts[at]), c.Now)
+	c.KubeIdentity = readingOf(held, err)
 }
 
 // knownKubernetes returns the last one that the state file or a host has for a cluster. A colleague may have
 // accepted a new one since this workstation has looked.
 func (c *reader) knownKubernetes(clusterID, history string) (known diagnosis.Kubernetes) {
-	ledger := c.Ledger.Value
+	ledger := c.Ledger.OrZero()
 	createdAgain := ledger.History != "" && history != "" && ledger.History != history
 	if ledger.ClusterID == clusterID && !createdAgain {
 		known = diagnosis.Kubernetes(ledger.Kubernetes)
@@ -77,11 +69,7 @@ func (c *reader) knownKubernetes(clusterID, history string) (known diagnosis.Kub
 
 // firstPrefix chooses the Kubernetes to remember.
 func (c *reader) firstPrefix() (prefix string, others []string) {
-	var servers []diagnosis.APIServer
-	for _, caller := range c.Callers {
-		servers = append(servers, caller.APIServers.Value...)
-	}
-	used := diagnosis.Prefixes(servers)
+	used := diagnosis.Prefixes(c.APIServers())
 	prefix = diagnosis.KubernetesPrefix(cmp.Or(append([]string{c.o.EtcdPrefix}, used...)...))
 	return prefix, slices.DeleteFunc(used, func(other string) bool { return other == prefix })
 }
@@ -89,7 +77,7 @@ func (c *reader) firstPrefix() (prefix string, others []string) {
 // uid matches that of a namespace, which is the first one in both protobuf and JSON.
 var uid = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
 
-func (h *Held) read(get Get, now time.Time) error {
+func readIdentity(h *diagnosis.KubeIdentity, get Get, now time.Time) error {
 	got, err := get(h.Key())
 	if err != nil {
 		return err
@@ -101,12 +89,4 @@ func (h *Held) read(get Get, now time.Time) error {
 		}
 	}
 	return nil
-}
-
-// useHeld draws no conclusion from a member that is behind the ledger. The rules on lost writes report that.
-func (r *Result) useHeld() {
-	e := r.Evidence
-	if held := e.Held.Value; e.Held.State == Present && held.Revision >= held.Known.Revision {
-		r.Kubernetes = diagnosis.HeldKubernetes{Known: held.Known, Present: held.Kubernetes, ForOperation: !e.Setup.Inspects}
-	}
 }

@@ -101,7 +101,7 @@ func readKeys(ctx context.Context, host *remote.Host, files []keyFile) (kubekeys
 
 // compareKeys keeps only names of files, because the evidence is logged.
 func (c APIServerHost) compareKeys(
-	ctx context.Context, owner ControlPlane, to *APIServerReadings,
+	ctx context.Context, owner ControlPlane, configs *encryptionConfigs,
 ) (all []diagnosis.KubernetesKeys, err error) {
 	saved, err := kubekeys.LoadFingerprints(owner.PKI, owner.Cluster)
 	if err != nil {
@@ -114,7 +114,7 @@ func (c APIServerHost) compareKeys(
 	live, err := owner.Keys(ctx, host, c.Name)
 	for _, l := range live {
 		all = append(all, KeysOf(owner.Cluster, c.Name, saved.Compare(l.Files)))
-		to.encryption = append(to.encryption, l.Files[kubekeys.Encryption])
+		*configs = append(*configs, l.Files[kubekeys.Encryption])
 	}
 	return all, err
 }

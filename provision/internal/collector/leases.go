@@ -101,9 +101,9 @@ func (q LeaseQuery) readLeases(get Get, prefix string, since int64, use *diagnos
 func (c *reader) leaseQuery() LeaseQuery {
 	q := LeaseQuery{Prefix: c.o.EtcdPrefix, Brief: true}
 	found := false
-	for _, caller := range c.Callers {
-		q.Brief = q.Brief && caller.APIServers.State == Present
-		for _, a := range caller.APIServers.Value {
+	for _, caller := range c.APIServerHosts {
+		q.Brief = q.Brief && caller.APIServers.Present()
+		for _, a := range caller.APIServers.OrZero() {
 			if a.NotFound && !a.Listed {
 				continue
 			}

@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"muster/kvserver/report"
+	"muster/provision/base/reading"
 	"muster/provision/etcdclient"
 	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
@@ -20,33 +21,15 @@ import (
 	"muster/provision/internal/workstation"
 )
 
-// Answer is what a member has said at its client port.
-type Answer struct {
-	View etcdclient.View
-	// Expires is the end of the certificate that it has shown.
-	Expires time.Time
-	// Stuck says why it has told its status, but not its member list, which needs a quorum.
-	Stuck string `json:",omitzero"`
-	// OwnRoute reports that it was asked through its own host, as the steps of an operation do.
-	OwnRoute bool `json:",omitzero"`
-	// QuorumTime is as in diagnosis.Member.
-	QuorumTime time.Duration `json:",omitzero"`
-	// Denied reports that authentication is on, and that muster's user may not read.
-	Denied bool `json:",omitzero"`
-}
-
-// Led reports whether the member has answered with the help of a leader.
-func (a Answer) Led() bool { return a.View.Leader != 0 && a.Stuck == "" }
-
 func hexID(id uint64) string { return strconv.FormatUint(id, 16) }
 
-func (c *reader) readMember(ctx context.Context, h *Host, to *HostReadings) {
+func (c *reader) readMember(ctx context.Context, h *Host, to *diagnosis.Host) {
 	if h.Remote == nil {
 		c.askElsewhere(ctx, h, to)
 		return
 	}
 	c.askOwn(ctx, h, to)
-	if facts := to.Facts.Value; facts.Started || to.Member.State == Present {
+	if facts := to.Facts.OrZero(); facts.Started || to.Member.Present() {
 		// After the linearizable request, so that the history is not behind what the ledger has.
 		together(
 			func() { to.History = ReadHistory(ctx, *h) },
@@ -59,26 +42,26 @@ func (c *reader) readMember(ctx context.Context, h *Host, to *HostReadings) {
 }
 
 // askOwn asks a member through its own host, and on other routes if that cannot connect to it.
-func (c *reader) askOwn(ctx context.Context, h *Host, to *HostReadings) {
-	facts, at := to.Facts.Value, h.Serving.ClientURL
+func (c *reader) askOwn(ctx context.Context, h *Host, to *diagnosis.Host) {
+	facts, at := to.Facts.OrZero(), h.Serving.ClientURL
 	err := absent("the address of the member leads to another machine")
 	if at != "" {
 		err = through(h).reaches(ctx, c.client, at)
 	}
-	refused := errors.As(err, new(absence))
+	refused := reading.IsAbsent(err)
 	switch {
 	case err != nil && !facts.Running && !facts.Unprivileged:
-		to.Member = readingOf(Answer{}, absent("no process listens at %s", at))
+		to.Member = readingOf(diagnosis.Answer{}, absent("no process listens at %s", at))
 	case err != nil:
-		if to.Member = readingOf(Answer{}, err); !refused || isBound(h.Facts, at) { // a firewall can refuse, too
+		if to.Member = readingOf(diagnosis.Answer{}, err); !refused || isBound(h.Facts, at) { // a firewall can refuse, too
 			c.askElsewhere(ctx, h, to)
 		}
-		if to.Member.State == Present || errors.Is(err, errNoConnection) && isBound(h.Facts, at) {
+		if to.Member.Present() || errors.Is(err, errNoConnection) && isBound(h.Facts, at) {
 			fix := cmp.Or(hint.Of(err), "let the host connect to "+at+"; operations and the comparison of the keys need that")
-			to.OwnRoute = Reading[bool]{State: Failed, Error: err.Error(), Hint: fix}
+			to.OwnRoute = readingOf(false, hint.Add(errors.New(err.Error()), fix)) // a refusal proves no absence here
 		}
-	case c.client == nil || facts.Distrusts || facts.CA != "" && !slices.Contains(c.Certificates.Value.CAs, facts.CA):
-		to.Member, to.Untrusted = Reading[Answer]{Error: "the certificates of the workstation cannot be used to ask it"}, true
+	case c.client == nil || facts.Distrusts || facts.CA != "" && !slices.Contains(c.Certificates.OrZero().CAs, facts.CA):
+		to.Member, to.Untrusted = reading.Skipped[diagnosis.Answer](errors.New("the certificates of the workstation cannot be used to ask it")), true
 	default:
 		begun := time.Now()
 		answer, err := c.look(ctx, through(h), at)
@@ -92,7 +75,7 @@ func (c *reader) askOwn(ctx context.Context, h *Host, to *HostReadings) {
 
 // askElsewhere asks a member through another host and directly. It keeps the reading unless the
 // member answers: a firewall may cause any failure on these routes.
-func (c *reader) askElsewhere(ctx context.Context, h *Host, to *HostReadings) {
+func (c *reader) askElsewhere(ctx context.Context, h *Host, to *diagnosis.Host) {
 	if c.client == nil {
 		return
 	}
@@ -133,7 +116,7 @@ func (c *reader) isMemberOf(h *Host, v etcdclient.View) bool {
 			clusters = append(clusters, id)
 		}
 	}
-	if id := c.Ledger.Value.ClusterID; len(clusters) == 0 && id != "" {
+	if id := c.Ledger.OrZero().ClusterID; len(clusters) == 0 && id != "" {
 		clusters = []string{id}
 	}
 	named := slices.ContainsFunc(v.Members, func(m *etcdserverpb.Member) bool { return m.ID == v.MemberID && m.Name == h.Name })
@@ -146,8 +129,8 @@ func (c *reader) isMemberOf(h *Host, v etcdclient.View) bool {
 // rejection is the error of a certificate that the other side does not accept.
 type rejection struct{ error }
 
-func (c *reader) look(ctx context.Context, r route, at string) (Answer, error) {
-	answer, err := ask(ctx, r, c.client, at, func(ctx context.Context, client *connpool.Client) (Answer, error) {
+func (c *reader) look(ctx context.Context, r route, at string) (diagnosis.Answer, error) {
+	answer, err := ask(ctx, r, c.client, at, func(ctx context.Context, client *connpool.Client) (diagnosis.Answer, error) {
 		var view etcdclient.View
 		var err, unread error
 		together(
@@ -156,7 +139,7 @@ func (c *reader) look(ctx context.Context, r route, at string) (Answer, error) {
 				_, unread = etcdserverpb.NewKVClient(client.ActiveConnection()).Range(ctx, &etcdserverpb.RangeRequest{Key: []byte("health"), Serializable: true, CountOnly: true})
 			},
 		)
-		return Answer{View: view, Expires: client.Expires(), Denied: unread != nil && isDenial(unread.Error())}, err
+		return diagnosis.Answer{View: view, Expires: client.Expires(), Denied: isDenial(unread)}, err
 	})
 	view := answer.View
 	switch {
@@ -165,7 +148,7 @@ func (c *reader) look(ctx context.Context, r route, at string) (Answer, error) {
 		if rejected := r.rejects(ctx, c.client, at); rejected != nil {
 			err = rejection{rejected}
 		}
-		return Answer{}, err
+		return diagnosis.Answer{}, err
 	case view.Leader == 0:
 		answer.Stuck = "no leader"
 	default:
@@ -198,22 +181,15 @@ func (c *reader) quorumTime(ctx context.Context, r route, at string) time.Durati
 	return slices.Min(waits)
 }
 
-// Contents is what a member has. It needs no quorum to tell that.
-type Contents struct {
-	ClusterID      string
-	Revision, Keys int64
-	Members        []workstation.Member
-}
-
-func contentsOf(ctx context.Context, client *connpool.Client) (Contents, error) {
+func contentsOf(ctx context.Context, client *connpool.Client) (diagnosis.Contents, error) {
 	got, err := client.Get(ctx, "\x00", clientv3.WithFromKey(), clientv3.WithCountOnly(), clientv3.WithSerializable())
 	if err != nil {
-		return Contents{}, err
+		return diagnosis.Contents{}, err
 	}
-	found := Contents{ClusterID: hexID(got.Header.ClusterId), Revision: got.Header.Revision, Keys: got.Count}
+	found := diagnosis.Contents{ClusterID: hexID(got.Header.ClusterId), Revision: got.Header.Revision, Keys: got.Count}
 	list, err := client.MemberList(ctx, clientv3.WithSerializable())
 	if err != nil {
-		return Contents{}, err
+		return diagnosis.Contents{}, err
 	}
 	for _, m := range list.Members {
 		if len(m.ClientURLs) > 0 {

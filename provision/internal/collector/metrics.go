@@ -4,54 +4,30 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"slices"
-	"time"
 
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
 	"muster/kvserver/report"
 	"muster/provision/base/clock"
+	"muster/provision/base/reading"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/etcd/etcdbinary"
 )
 
-// Metrics are those of a member that a finding can depend on.
-type Metrics struct {
-	Values map[string]float64
-	// Release is that of musterd; empty for etcd.
-	Release      string   `json:",omitzero"`
-	GrowthLimits []string `json:",omitzero"`
-	// ClusterVersion is the MAJOR.MINOR on which the members of an etcd have agreed.
-	ClusterVersion string `json:",omitzero"`
-	// Starved reports that the member is slow because it waits for a processor.
-	Starved bool `json:",omitzero"`
-}
-
-const hasLeader, isLeader = "etcd_server_has_leader", "etcd_server_is_leader"
-
-// quotaBytes is for etcd before 3.6, whose status lacks the quota.
-const quotaBytes = "etcd_server_quota_backend_bytes"
-
 var usedMetrics = []string{
-	hasLeader, isLeader, quotaBytes, report.ProcessStart, report.BackupComplete, report.BackupVerified, report.BackupObjectLost,
+	diagnosis.HasLeaderMetric, diagnosis.IsLeaderMetric, diagnosis.QuotaMetric, report.ProcessStart, report.BackupComplete, report.BackupVerified, report.BackupObjectLost,
 	report.BackupSnapshotFailed, report.BackupPruneFailed, report.BackupDamaged, report.BackupFailures, report.BackupMissing, report.StoreVerified,
 	report.BackupUnseen,
 }
 
-// hashesSums reports whether the hash of the member reads no values.
-func (m Metrics) hashesSums() bool {
-	_, has := m.Values[report.StoreVerified]
-	return has
-}
-
-func metricsOf(body []byte, err error) Reading[Metrics] {
+func metricsOf(body []byte, err error) Reading[diagnosis.Metrics] {
 	if err != nil {
-		return readingOf(Metrics{}, err)
+		return readingOf(diagnosis.Metrics{}, err)
 	}
 	parser := expfmt.NewTextParser(model.UTF8Validation)
 	families, err := parser.TextToMetricFamilies(bytes.NewReader(body))
-	m := Metrics{Values: map[string]float64{}, Release: report.ReleaseOfMetrics(body)}
+	m := diagnosis.Metrics{Values: map[string]float64{}, Release: report.ReleaseOfMetrics(body)}
 	for _, name := range usedMetrics {
 		for _, series := range families[name].GetMetric() {
 			m.Values[name] += series.GetGauge().GetValue() + series.GetCounter().GetValue()
@@ -80,7 +56,7 @@ func (h *Host) get(ctx context.Context, path string) ([]byte, error) {
 }
 
 // ReadMetrics reads the metrics of the member of a host.
-func ReadMetrics(ctx context.Context, h Host) Reading[Metrics] {
+func ReadMetrics(ctx context.Context, h Host) Reading[diagnosis.Metrics] {
 	return metricsOf(h.get(ctx, "/metrics"))
 }
 
@@ -94,12 +70,12 @@ func readCondition(ctx context.Context, h *Host) Reading[report.Condition] {
 }
 
 // readReady asks a member that has not answered at its client port whether it serves all the same.
-func readReady(ctx context.Context, h *Host, to *HostReadings) {
-	if to.Ready = (Reading[bool]{}); to.Member.State == Present || to.Metrics.Value.Values[hasLeader] == 0 {
+func readReady(ctx context.Context, h *Host, to *diagnosis.Host) {
+	if to.Ready = (Reading[bool]{}); to.Member.Present() || to.Metrics.OrZero().Values[diagnosis.HasLeaderMetric] == 0 {
 		return
 	}
 	_, err := h.get(ctx, "/readyz?exclude=data_corruption")
-	if errors.As(err, new(absence)) {
+	if reading.IsAbsent(err) {
 		_, err = h.get(ctx, etcdbinary.HealthPath+"&exclude=CORRUPT")
 	}
 	if to.Ready = readingOf(true, err); errors.Is(err, errUnavailable) {
@@ -107,20 +83,22 @@ func readReady(ctx context.Context, h *Host, to *HostReadings) {
 	}
 }
 
-// A leader has heard a member within recentContact, and has lost it after lostContact.
-const recentContact, lostContact = time.Second, 5 * time.Second
-
 // confirmContacts asks the leader again if it alone vouches for a member. That member may have just
 // failed, and a new leader counts the time from its own first message.
-func (c *reader) confirmContacts(ctx context.Context, seen *Result) {
-	vouched := slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Member.Unknown && h.Member.Heard }) ||
-		slices.ContainsFunc(c.Outsiders, func(m Outsider) bool { return m.Led.State != Present && c.contact(m.ID).Heard })
-	if !vouched || clock.Pause(ctx, recentContact) != nil {
+func (c *reader) confirmContacts(ctx context.Context, seen diagnosis.Evidence) {
+	seen.Unlisted = c.Unlisted
+	if !seen.RestsOnContacts() || clock.Pause(ctx, diagnosis.RecentContact) != nil {
 		return
 	}
-	c.each(func(h *Host, to *HostReadings) {
-		if len(to.Condition.Value.Peers) > 0 && h.Remote != nil {
+	c.each(func(h *Host, to *diagnosis.Host) {
+		if len(to.Condition.OrZero().Peers) > 0 && h.Remote != nil {
 			to.Condition = readCondition(ctx, h)
 		}
 	})
+}
+
+// hashesSums reports whether the hash of the member reads no values.
+func hashesSums(m diagnosis.Metrics) bool {
+	_, has := m.Values[report.StoreVerified]
+	return has
 }

@@ -15,7 +15,7 @@ import (
 // replacesAllMembers reports whether the inventory of the ledger's cluster was edited to have only new hosts.
 // An outdated checkout does not know those members. A copy for a drill lies beside the inventory that still has them.
 func (c *reader) replacesAllMembers() bool {
-	known := c.Ledger.Value
+	known := c.Ledger.OrZero()
 	if len(known.Members) == 0 || c.o.IsCopy || hasMemberOf(c.cluster, known) {
 		return false
 	}

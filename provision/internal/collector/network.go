@@ -15,11 +15,12 @@ import (
 
 // doubtPeerPorts lets sshd open one connection between all members that serve, which is cheaper than the probe.
 // It stores the positions of the hosts for each one that fails: those of the members may be older than a firewall rule.
-func (c *reader) doubtPeerPorts(ctx context.Context, seen *Result, doubted *sync.Map) bool {
+func (c *reader) doubtPeerPorts(ctx context.Context, seen diagnosis.Evidence, doubted *sync.Map) bool {
 	var found atomic.Bool
 	var tries []func()
-	for i, from := range seen.Hosts {
-		for j, to := range seen.Hosts {
+	for i := range seen.Hosts {
+		for j := range seen.Hosts {
+			from, to := seen.Hosts[i].Facts.OrZero(), seen.Hosts[j].Facts.OrZero()
 			if i == j || !from.Running || !to.Running || to.InstalledPeerURL == "" {
 				continue
 			}
@@ -37,26 +38,26 @@ func (c *reader) doubtPeerPorts(ctx context.Context, seen *Result, doubted *sync
 }
 
 // findClosedPorts tries the peer ports between running members, if one of these does not serve, or a first try has failed.
-func (c *reader) findClosedPorts(ctx context.Context, seen *Result) {
-	suspect := func(h diagnosis.Host) bool { return h.Running && !h.Member.Serves }
+func (c *reader) findClosedPorts(ctx context.Context, seen diagnosis.Evidence) {
+	suspect := func(h diagnosis.Host) bool { return h.Facts.OrZero().Running && !h.Serves() }
 	var doubted sync.Map
 	if !slices.ContainsFunc(seen.Hosts, suspect) && (!c.o.Inspects || !c.doubtPeerPorts(ctx, seen, &doubted)) {
 		return
 	}
 	listens := func(i int) bool {
-		if !seen.Hosts[i].Running {
+		if !seen.Hosts[i].Facts.OrZero().Running {
 			return false
 		}
-		at := seen.Hosts[i].InstalledPeerURL
+		at := seen.Hosts[i].Facts.OrZero().InstalledPeerURL
 		err := through(c.hosts[i]).listens(ctx, at)
-		if err != nil && seen.Hosts[i].Member.Serves && isBound(c.hosts[i].Facts, at) { // a firewall may refuse, or the member has just stopped
+		if err != nil && seen.Hosts[i].Serves() && isBound(c.hosts[i].Facts, at) { // a firewall may refuse, or the member has just stopped
 			return through(c.hosts[i]).listens(ctx, c.hosts[i].Serving.ClientURL) == nil
 		}
 		return err == nil || (errors.Is(err, errNoConnection) && isBound(c.hosts[i].Facts, at)) // a firewall can also drop the host's own packets
 	}
 	open := make([]bool, len(c.hosts))
-	c.each(func(h *Host, _ *HostReadings) { i := slices.Index(c.hosts, h); open[i] = listens(i) })
-	c.each(func(from *Host, to *HostReadings) {
+	c.each(func(h *Host, _ *diagnosis.Host) { i := slices.Index(c.hosts, h); open[i] = listens(i) })
+	c.each(func(from *Host, to *diagnosis.Host) {
 		i := slices.Index(c.hosts, from)
 		if !open[i] {
 			return
@@ -70,8 +71,8 @@ func (c *reader) findClosedPorts(ctx context.Context, seen *Result) {
 				continue
 			}
 			port := Port{
-				Name: other.Name, Address: path.Base(other.InstalledPeerURL), Host: c.hosts[j].Remote, Networked: len(c.hosts[j].Facts.Network.Addresses) > 0,
-				Serves: !other.Starting && !seen.Hosts[i].Starting, Listens: failed,
+				Name: other.Name, Address: path.Base(other.Facts.OrZero().InstalledPeerURL), Host: c.hosts[j].Remote, Networked: len(c.hosts[j].Facts.Network.Addresses) > 0,
+				Serves: !other.Starting() && !seen.Hosts[i].Starting(), Listens: failed,
 			}
 			tries = append(tries, func() {
 				// The port is checked again: a member that fails at start listens for a moment.
@@ -81,16 +82,16 @@ func (c *reader) findClosedPorts(ctx context.Context, seen *Result) {
 			})
 		}
 		if len(tries) > 0 {
-			prober = installedProber(ctx, from, seen.Hosts[i].InstalledPeerURL)
+			prober = installedProber(ctx, from, seen.Hosts[i].Facts.OrZero().InstalledPeerURL)
 			defer prober.Close()
 		}
 		together(tries...)
-		var names []string
+		var closed []diagnosis.Path
 		for _, p := range paths {
 			if p != nil {
-				names, to.Paths = append(names, p.To), append(to.Paths, *p)
+				closed = append(closed, *p)
 			}
 		}
-		to.Closed = readingOf(names, cmp.Or(errs...))
+		to.ClosedPaths = readingOf(closed, cmp.Or(errs...))
 	})
 }

@@ -14,27 +14,27 @@ import (
 
 // readObjects asks a member what the kube-apiservers leave open: whether any of them stores, and
 // whether a changed EncryptionConfiguration still opens the Secrets.
-func (c *reader) readObjects(ctx context.Context) {
-	at := slices.IndexFunc(c.Hosts, HostReadings.answersReads)
-	if at < 0 || c.Setup.Partial || len(c.Callers) == 0 {
+func (c *reader) readObjects(ctx context.Context, configs []encryptionConfigs) {
+	at := slices.IndexFunc(c.Hosts, answersReads)
+	if at < 0 || c.Setup.Partial || len(c.APIServerHosts) == 0 {
 		return
 	}
 	get := c.getFrom(ctx, c.hosts[at])
 	c.Use = c.leaseQuery().Read(ctx, get)
-	for i := range c.Callers {
-		caller := &c.Callers[i]
-		for j, keys := range caller.Keys.Value {
+	for i := range c.APIServerHosts {
+		caller := &c.APIServerHosts[i]
+		all := caller.Keys.OrZero()
+		for j, keys := range all {
 			if keys.First || !slices.Contains(keys.Changed, kubekeys.Encryption) {
 				continue
 			}
-			needs, err := closedSecrets(get, path.Join("/", cmp.Or(c.o.EtcdPrefix, "registry"), "secrets")+"/", caller.encryption[j])
+			needs, err := closedSecrets(get, path.Join("/", cmp.Or(c.o.EtcdPrefix, "registry"), "secrets")+"/", configs[i][j])
 			if err != nil {
-				caller.Keys = readingOf(caller.Keys.Value, fmt.Errorf("try the changed EncryptionConfiguration on the Secrets: %w", err))
+				caller.Keys = readingOf(all, fmt.Errorf("try the changed EncryptionConfiguration on the Secrets: %w", err))
 				break
 			}
-			caller.Keys.Value[j].Lacks = needs
+			all[j].Lacks = needs
 		}
-		caller.encryption = nil
 	}
 }
 

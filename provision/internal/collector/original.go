@@ -10,13 +10,15 @@ import (
 	"sync/atomic"
 
 	"muster/provision/archive"
+	"muster/provision/base/reading"
 	"muster/provision/internal/diagnosis"
 )
 
 // apartFrom reports whether no host has a member of a cluster, nor of another one that is no copy.
 func (c *reader) apartFrom(clusterID string) bool {
-	for i, h := range c.observe().Hosts {
-		former := h.ClusterID == clusterID && (h.CloneOf != "" || h.WasRemoved())
+	for i, read := range c.Hosts {
+		h := read.Facts.OrZero()
+		former := h.ClusterID == clusterID && (read.Clone.Present() || h.WasRemoved())
 		ofCopy := h.ClusterID != clusterID && c.hosts[i].Facts.Record.Copy
 		if h.ClusterID != "" && !former && !ofCopy {
 			return false
@@ -29,11 +31,11 @@ func (c *reader) apartFrom(clusterID string) bool {
 func (c *reader) findOriginal(ctx context.Context) (_ diagnosis.Original, unknown error) {
 	var known []diagnosis.Original
 	for _, h := range c.Hosts {
-		if h.Clone.State == Present {
-			known = append(known, diagnosis.Original{ClusterID: h.Facts.Value.ClusterID, Endpoints: []string{h.Clone.Value}})
+		if h.Clone.Present() {
+			known = append(known, diagnosis.Original{ClusterID: h.Facts.OrZero().ClusterID, Endpoints: []string{h.Clone.OrZero()}})
 		}
 	}
-	known = append(known, diagnosis.Original{ClusterID: c.Ledger.Value.ClusterID, Endpoints: endpoints(c.Ledger.Value.Members), Moves: c.replacesAllMembers()})
+	known = append(known, diagnosis.Original{ClusterID: c.Ledger.OrZero().ClusterID, Endpoints: endpoints(c.Ledger.OrZero().Members), Moves: c.replacesAllMembers()})
 	for _, span := range c.foreignEnds() {
 		known = append(known, originalOf(span))
 	}
@@ -56,9 +58,9 @@ func originalOf(span archive.Span) diagnosis.Original {
 
 // foreignEnds returns the ends of the histories in the backup that may be those of an original.
 func (c *reader) foreignEnds() []archive.Span {
-	seen := c.observe()
-	return slices.DeleteFunc(seen.Catalog().Ends().Windows(), func(span archive.Span) bool {
-		return !c.apartFrom(span.Cluster) || slices.Contains(seen.Ledger.Replaced, span.Cluster)
+	replaced := c.OwnLedger().Replaced
+	return slices.DeleteFunc(c.Catalog().Ends().Windows(), func(span archive.Span) bool {
+		return !c.apartFrom(span.Cluster) || slices.Contains(replaced, span.Cluster)
 	})
 }
 
@@ -79,7 +81,7 @@ func (c *reader) hasQuorum(ctx context.Context, cluster diagnosis.Original) (boo
 			} else if errors.Is(err, errNoClient) {
 				listening.Add(1)
 			}
-			if !errors.As(err, new(absence)) {
+			if !reading.IsAbsent(err) {
 				errs[i] = err
 			}
 		})

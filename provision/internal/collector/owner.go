@@ -37,7 +37,7 @@ type Owner struct {
 
 // Owner determines the cluster from the workstation and the records of the hosts. The CA counts most,
 // then the ledger, then the number of hosts. Read reports a CA or a ledger that cannot be read.
-func (s Target) Owner() Owner { return s.owner(ReadLedger(s.Cluster).Value) }
+func (s Target) Owner() Owner { return s.owner(ReadLedger(s.Cluster).OrZero()) }
 
 func allCAs(dir string) ([]string, error) {
 	ca, err := os.ReadFile(filepath.Join(dir, "ca.crt"))
@@ -48,7 +48,7 @@ func allCAs(dir string) ([]string, error) {
 }
 
 func (s Target) owner(known workstation.Ledger) Owner {
-	o, hosts := Owner{cluster: s.Cluster, cas: readingOf(allCAs(s.Cluster.PKI.Dir)).Value, remembered: known.ClusterID, hosts: s.Hosts}, s.Hosts
+	o, hosts := Owner{cluster: s.Cluster, cas: readingOf(allCAs(s.Cluster.PKI.Dir)).OrZero(), remembered: known.ClusterID, hosts: s.Hosts}, s.Hosts
 	votes, most := map[string]int{}, 0
 	for _, h := range hosts {
 		record := h.Facts.Record

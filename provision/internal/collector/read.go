@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -70,7 +71,7 @@ type Options struct {
 
 // reader is one reading of a cluster in progress.
 type reader struct {
-	Evidence
+	diagnosis.Evidence
 	o       Options
 	cluster *inventory.Cluster
 	hosts   []*Host
@@ -79,11 +80,11 @@ type reader struct {
 }
 
 func newReader(s Target) *reader {
-	c := &reader{cluster: s.Cluster, Evidence: Evidence{Now: time.Now()}}
+	c := &reader{cluster: s.Cluster, Evidence: diagnosis.Evidence{Now: time.Now()}}
 	for _, h := range s.Hosts {
 		want := h.Want.Member
 		c.hosts = append(c.hosts, &h)
-		c.Hosts = append(c.Hosts, HostReadings{Name: h.Name, DataDir: want.DataDir, PeerURL: want.PeerURL, ClientURL: want.ClientURL})
+		c.Hosts = append(c.Hosts, diagnosis.Host{Name: h.Name, DataDir: want.DataDir, PeerURL: want.PeerURL, ClientURL: want.ClientURL})
 	}
 	return c
 }
@@ -97,17 +98,18 @@ func Read(ctx context.Context, s Target, o Options) (_ *Result, serving []desire
 	if o.Earlier != nil { // the ledger has a later revision by now, so the members would seem to be rolled back
 		c.Ledger = o.Earlier.Evidence.Ledger
 	}
-	callers := make(chan []APIServerReadings, 1)
-	go func() {
-		callers <- ReadAPIServers(ctx, ControlPlane{Cluster: s.Cluster, PKI: o.PKI, IsCopy: o.IsCopy}, s.Callers)
-	}()
-	owner := s.owner(c.Ledger.Value)
-	c.each(func(h *Host, to *HostReadings) { to.Facts = readingOf(c.factsOf(h, owner)) })
-	c.noteUnfinished(s.Phase())
-	c.each(func(h *Host, to *HostReadings) {
+	var machines []diagnosis.APIServerHost
+	var configs []encryptionConfigs
+	var readingMachines sync.WaitGroup
+	readingMachines.Go(func() {
+		machines, configs = readAPIServers(ctx, ControlPlane{Cluster: s.Cluster, PKI: o.PKI, IsCopy: o.IsCopy}, s.Callers)
+	})
+	owner, unfinished := s.owner(c.Ledger.OrZero()), s.Phase()
+	c.each(func(h *Host, to *diagnosis.Host) { to.Facts = readingOf(c.factsOf(h, owner, unfinished)) })
+	c.each(func(h *Host, to *diagnosis.Host) {
 		if earlier := o.Earlier.Of(h.Name); earlier.Name != "" && h.Remote != nil {
-			if *to = earlier; to.Sent.State != NotAsked { // only an inspection looks at the location
-				to.Sent = ReadSent(ctx, c.cluster, *h, o.Inspects)
+			if *to = *earlier; to.UploadStatus.Asked() { // only an inspection looks at the location
+				to.UploadStatus = ReadSent(ctx, c.cluster, *h, o.Inspects)
 			}
 			return
 		}
@@ -119,11 +121,11 @@ func Read(ctx context.Context, s Target, o Options) (_ *Result, serving []desire
 	if o.Thorough {
 		c.awaitFirstBackup(ctx)
 	}
-	seen := c.observe()
+	seen := c.copyOfEvidence()
 	together(
 		func() { c.findClosedPorts(ctx, seen) },
 		func() { c.findFormer(ctx, seen) },
-		func() { c.findOutsiders(ctx, seen); c.confirmContacts(ctx, seen) },
+		func() { c.findUnlisted(ctx, seen); c.confirmContacts(ctx, seen) },
 		func() { c.compareKeys(ctx, seen) },
 		func() {
 			if o.Inspects {
@@ -132,37 +134,47 @@ func Read(ctx context.Context, s Target, o Options) (_ *Result, serving []desire
 		},
 	)
 	c.readSurplus(ctx, seen)
-	if seen = c.Result(); o.Tools != nil && (o.Rebuilding || needsSources(seen)) {
-		c.readSources(ctx, seen)
+	found := diagnosis.Of(c.Evidence)
+	if o.Tools != nil && (o.Rebuilding || c.needsSources(found)) {
+		c.readSources(ctx, found)
+		found = diagnosis.Of(c.Evidence)
 	}
 	if o.Thorough {
-		c.findLargestConsumer(ctx, c.Result().Findings)
+		c.findLargestConsumer(ctx, found)
 	}
 	for _, h := range c.hosts {
 		serving = append(serving, h.Serving)
 	}
-	c.Callers = <-callers
-	c.readObjects(ctx)
+	readingMachines.Wait()
+	c.APIServerHosts = machines
+	c.readObjects(ctx, configs)
 	c.readHeld(ctx)
-	return c.Result(), serving
+	return resultOf(c.Evidence), serving
+}
+
+// copyOfEvidence is for readings that run at the same time, and depend on the earlier ones.
+func (c *reader) copyOfEvidence() diagnosis.Evidence {
+	e := c.Evidence
+	e.Hosts = slices.Clone(e.Hosts)
+	return e
 }
 
 // ReadServing reads only which members serve. It needs no certificate, and takes all hosts for voters.
-func ReadServing(ctx context.Context, s Target) diagnosis.Observation {
+func ReadServing(ctx context.Context, s Target) diagnosis.Evidence {
 	c := newReader(s)
-	c.each(func(h *Host, to *HostReadings) {
-		if to.Facts = readingOf(diagnosis.Host{}, h.Err); h.Remote == nil {
+	c.each(func(h *Host, to *diagnosis.Host) {
+		if to.Facts = readingOf(diagnosis.Facts{}, h.Err); h.Remote == nil {
 			return
 		}
-		to.Member = readingOf(Answer{}, cmp.Or(through(h).listens(ctx, h.Serving.ClientURL), errors.New("it does not answer")))
+		to.Member = readingOf(diagnosis.Answer{}, cmp.Or(through(h).listens(ctx, h.Serving.ClientURL), errors.New("it does not answer")))
 		to.Metrics, to.Condition = ReadMetrics(ctx, *h), readCondition(ctx, h)
 		readReady(ctx, h, to)
 	})
-	c.confirmContacts(ctx, c.observe())
-	return c.observe().Observation
+	c.confirmContacts(ctx, c.Evidence)
+	return c.Evidence
 }
 
-func (c *reader) each(do func(h *Host, to *HostReadings)) {
+func (c *reader) each(do func(h *Host, to *diagnosis.Host)) {
 	var all sync.WaitGroup
 	for i, h := range c.hosts {
 		all.Go(func() { do(h, &c.Hosts[i]) })
@@ -181,14 +193,14 @@ func (c *reader) anyHost(but *Host) *Host {
 }
 
 // ReadInitialMembers reads the ledger and the data directories of some hosts, for diagnosis.Clear.
-func ReadInitialMembers(ctx context.Context, cluster *inventory.Cluster, names []string, tools Tools) diagnosis.Observation {
-	e := Evidence{Ledger: ReadLedger(cluster), Hosts: make([]HostReadings, len(names))}
+func ReadInitialMembers(ctx context.Context, cluster *inventory.Cluster, names []string, tools Tools) diagnosis.Evidence {
+	e := diagnosis.Evidence{Ledger: ReadLedger(cluster), Hosts: make([]diagnosis.Host, len(names))}
 	var all sync.WaitGroup
 	for i, name := range names {
 		all.Go(func() {
-			e.Hosts[i] = HostReadings{Name: name, Facts: readingOf(diagnosis.Host{}, nil), Data: readingOf(tools.Inspect(ctx, name))}
+			e.Hosts[i] = diagnosis.Host{Name: name, Facts: readingOf(diagnosis.Facts{}, nil), Data: readingOf(tools.Inspect(ctx, name))}
 		})
 	}
 	all.Wait()
-	return e.observe().Observation
+	return e
 }

@@ -4,29 +4,24 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"slices"
 	"sync"
+	"syscall"
 	"time"
 
-	"muster/provision/hint"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"muster/provision/base/reading"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/remote"
 )
 
-// Reading is the result of one question. The rules of package diagnosis take some readings as they are.
-type Reading[T any] = diagnosis.Reading[T]
+// Reading is the result of one check.
+type Reading[T any] = reading.Reading[T]
 
-// The states of a Reading.
-const (
-	NotAsked = diagnosis.NotAsked
-	Present  = diagnosis.Present
-	Absent   = diagnosis.Absent
-	Failed   = diagnosis.Failed
-)
-
-// absence is an error which proves that the subject of a reading does not exist.
-type absence struct{ error }
-
-func absent(format string, args ...any) error { return absence{fmt.Errorf(format, args...)} }
+var absent = reading.Absent
 
 // needRoot fails a reading that only root can take.
 func needRoot(host *remote.Host) error {
@@ -36,30 +31,55 @@ func needRoot(host *remote.Host) error {
 	return nil
 }
 
+// readingOf is reading.Of with the causes that the diagnosis asks for. This is the only place that looks into the errors of libraries.
 func readingOf[T any](value T, err error) Reading[T] {
-	switch {
-	case err == nil:
-		return Reading[T]{State: Present, Value: value}
-	case errors.As(err, new(absence)):
-		return Reading[T]{State: Absent, Error: err.Error()}
+	if err == nil {
+		return reading.Value(value)
 	}
-	return Reading[T]{State: Failed, Error: err.Error(), Hint: hint.Of(err), NoLogin: noLogin(err)}
+	var causes []reading.Cause
+	if isTimeout(err) {
+		causes = append(causes, diagnosis.TimedOut)
+	}
+	if isDenial(err) {
+		causes = append(causes, diagnosis.Denied)
+	}
+	if _, is := errors.AsType[*remote.CommandError](err); is {
+		causes = append(causes, diagnosis.CommandFailed)
+	}
+	if key, is := errors.AsType[*remote.HostKeyError](err); is && !key.Unknown {
+		causes = append(causes, diagnosis.HostKeyChanged)
+	}
+	if unreached, is := errors.AsType[*remote.UnreachableError](err); is {
+		if hasNoRoute(unreached) {
+			causes = append(causes, diagnosis.NoRoute)
+		}
+		err = &diagnosis.LoginError{NoLogin: noLogin(unreached), Err: err}
+	}
+	return reading.Without[T](reading.Because(err, causes...))
 }
 
-func noLogin(err error) diagnosis.NoLogin {
-	var unreached *remote.UnreachableError
-	switch {
-	case !errors.As(err, &unreached):
-		return diagnosis.NoLogin{}
-	case unreached.Bastion:
-		return diagnosis.NoLogin{Server: "the bastion " + unreached.Address, Cause: unreached.Cause}
+func isTimeout(err error) bool {
+	network, is := errors.AsType[net.Error](err)
+	return is && network.Timeout() || errors.Is(err, context.DeadlineExceeded) || status.Code(err) == codes.DeadlineExceeded
+}
+
+// hasNoRoute is false for a machine that has answered, even with a refusal. A bastion passes on only the text of errno.
+func hasNoRoute(err *remote.UnreachableError) bool {
+	_, isLookup := errors.AsType[*net.DNSError](err)
+	silent := []string{syscall.EHOSTUNREACH.Error(), syscall.ENETUNREACH.Error(), syscall.ETIMEDOUT.Error()}
+	return !err.Refused && (isLookup || isTimeout(err) || slices.Contains(silent, err.Cause))
+}
+
+func noLogin(err *remote.UnreachableError) diagnosis.NoLogin {
+	if err.Bastion {
+		return diagnosis.NoLogin{Server: "the bastion " + err.Address, Cause: err.Cause}
 	}
-	return diagnosis.NoLogin{Server: unreached.Address, Cause: unreached.Cause}
+	return diagnosis.NoLogin{Server: err.Address, Cause: err.Cause}
 }
 
 // within returns a context whose cause names its time limit.
 func within(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
-	return context.WithTimeoutCause(ctx, limit, fmt.Errorf("no answer within %v", limit))
+	return context.WithTimeoutCause(ctx, limit, reading.Because(fmt.Errorf("no answer within %v", limit), diagnosis.TimedOut))
 }
 
 func together(tasks ...func()) {

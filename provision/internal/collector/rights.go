@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -19,7 +18,7 @@ func ReadRights(ctx context.Context, connect func() (*clientv3.Client, error)) R
 	switch cause := rpctypes.Error(err); {
 	case errors.Is(cause, rpctypes.ErrAuthFailed):
 		rights.WrongPassword, err = true, nil
-	case errors.Is(cause, rpctypes.ErrUserEmpty), errors.Is(cause, rpctypes.ErrUserNotFound), errors.Is(cause, rpctypes.ErrPermissionDenied):
+	case isDenial(err):
 		rights.Denied, err = true, nil
 	}
 	return readingOf(rights, err)
@@ -44,9 +43,9 @@ func readRights(ctx context.Context, connect func() (*clientv3.Client, error)) (
 	return rights, err
 }
 
-// isDenial reports whether the text of an error says that a member does not know muster's user, or refuses it.
-func isDenial(text string) bool {
+// isDenial reports whether a member does not know muster's user, or refuses it.
+func isDenial(err error) bool {
 	return slices.ContainsFunc([]error{rpctypes.ErrUserEmpty, rpctypes.ErrUserNotFound, rpctypes.ErrPermissionDenied}, func(denial error) bool {
-		return strings.Contains(text, denial.Error())
+		return errors.Is(err, denial) || errors.Is(rpctypes.Error(err), denial) // a call without etcd's client has gRPC's error
 	})
 }

@@ -1,18 +1,13 @@
 package collector
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"path"
 	"slices"
-	"time"
 
 	"muster/kvserver/report"
-	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/host/desired"
 	"muster/provision/inventory"
 	"muster/provision/remote"
 	"muster/templates"
@@ -64,64 +59,4 @@ func ReadSent(ctx context.Context, cluster *inventory.Cluster, h Host, looks boo
 		err = absent("the host has sent no snapshot to %s", b.To)
 	}
 	return readingOf(sent, err)
-}
-
-// SentOf returns the time of the newest snapshot of a cluster that a result proves; zero if it proves none. It reports
-// false for the result of an earlier cluster, which may have had the same ID.
-func SentOf(sent report.Sent, clusterID string, revision int64) (newest time.Time, ours bool) {
-	if sent.ClusterID != "" && (sent.ClusterID != clusterID || sent.Revision > revision) {
-		return time.Time{}, false
-	}
-	if sent.Newest.After(sent.Tried) { // the clock of another host is ahead
-		return sent.Tried, true
-	}
-	return sent.Newest, true
-}
-
-// useSent combines the results of the hosts of an etcd.
-func (r *Result) useSent(b *diagnosis.Backup) {
-	b.Periodic = true
-	var cluster string
-	var revision int64
-	for _, h := range r.Hosts {
-		if h.Member.Serves && h.Member.ClusterID != "" {
-			cluster, revision = h.Member.ClusterID, max(revision, h.Member.Revision)
-		}
-	}
-	b.LeaderUnread = true
-	results := map[string]report.Sent{}
-	for i, h := range r.Evidence.Hosts {
-		b.LeaderUnread = b.LeaderUnread && (cluster == "" || h.Sent.State != Present && h.Sent.State != Absent)
-		sent := h.Sent.Value
-		newest, ours := SentOf(sent, cluster, revision)
-		if h.Sent.State != Present || !ours {
-			continue
-		}
-		offset := r.Hosts[i].ClockOffset
-		if at := newest.Add(-offset); !newest.IsZero() && at.After(b.Complete) && at.Sub(r.Now) < time.Minute {
-			b.Complete = at
-		}
-		sent.Tried, sent.At = sent.Tried.Add(-offset), cmp.Or(sent.At, sent.Tried).Add(-offset)
-		results[h.Name] = sent
-	}
-	useFailures(b, results)
-}
-
-// useFailures takes the latest error. That of one host does not count while the location has a snapshot of its period.
-func useFailures(b *diagnosis.Backup, results map[string]report.Sent) {
-	names := slices.SortedFunc(maps.Keys(results), func(x, y string) int {
-		return cmp.Or(results[x].At.Compare(results[y].At), cmp.Compare(x, y))
-	})
-	isListed := slices.ContainsFunc(names, func(name string) bool { return results[name].Unlisted == "" })
-	for _, name := range names {
-		switch sent := results[name]; {
-		case sent.Error != "" && sent.Tried.Sub(b.Complete) > desired.SendWindow(b.Every):
-			b.Unsent, b.Error, b.Hint = append(b.Unsent, name), sent.Error, sent.Hint
-		case !isListed && len(b.Unsent) == 0:
-			b.Error, b.Hint = name+" cannot read "+b.To+": "+sent.Unlisted, sent.Hint
-		case sent.Error == "" && sent.Own != "": // only a host that has sent has run the retention
-			b.PruneFailed, b.PruneError = sent.Warning != "", sent.Warning
-		}
-	}
-	slices.Sort(b.Unsent)
 }

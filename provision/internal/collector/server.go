@@ -8,6 +8,7 @@ import (
 	"github.com/coreos/go-semver/semver"
 
 	"muster/provision/etcdclient"
+	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/etcd/connpool"
 )
 
@@ -28,8 +29,8 @@ type Server struct {
 }
 
 // ServerOn describes the member of a host that has answered with a view. It reads the metrics unless they are known.
-func ServerOn(ctx context.Context, h Host, view etcdclient.View, metrics Reading[Metrics]) Server {
-	if metrics.State != Present {
+func ServerOn(ctx context.Context, h Host, view etcdclient.View, metrics Reading[diagnosis.Metrics]) Server {
+	if !metrics.Present() {
 		metrics = ReadMetrics(ctx, h)
 	}
 	server := serverOf(h.Name, view, metrics)
@@ -49,18 +50,18 @@ func ServerAt(ctx context.Context, from Host, config *tls.Config, name, clientUR
 	return server
 }
 
-func serverOf(name string, view etcdclient.View, metrics Reading[Metrics]) Server {
+func serverOf(name string, view etcdclient.View, metrics Reading[diagnosis.Metrics]) Server {
 	server := Server{
-		Name: name, Musterd: metrics.Value.Release != "", Release: metrics.Value.Release,
-		Size: view.DBSize, InUse: view.DBInUse, Quota: cmp.Or(view.Quota, int64(metrics.Value.Values[quotaBytes])),
+		Name: name, Musterd: metrics.OrZero().Release != "", Release: metrics.OrZero().Release,
+		Size: view.DBSize, InUse: view.DBInUse, Quota: cmp.Or(view.Quota, int64(metrics.OrZero().Values[diagnosis.QuotaMetric])),
 	}
-	if metrics.State != Present {
-		server.Unknown = cmp.Or(metrics.Error, "it has no metrics")
+	if !metrics.Present() {
+		server.Unknown = cmp.Or(metrics.Reason(), "it has no metrics")
 	}
 	if version, err := semver.NewVersion(view.Version); err == nil {
 		server.Version, server.AgreedMinor = version, version.Minor
 	}
-	if agreed, err := semver.NewVersion(metrics.Value.ClusterVersion + ".0"); err == nil {
+	if agreed, err := semver.NewVersion(metrics.OrZero().ClusterVersion + ".0"); err == nil {
 		server.AgreedMinor = agreed.Minor
 	}
 	return server

@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"muster/kvserver/report"
+	"muster/provision/base/reading"
 	"muster/provision/hint"
-	"muster/provision/internal/catalog"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/etcd/etcdconfig"
 	"muster/provision/internal/host/desired"
@@ -23,16 +23,9 @@ import (
 	"muster/templates"
 )
 
-// Settings compares the flags in effect with the inventory.
-type Settings struct {
+// settings also has the command and the variables of the next start, with the drop-ins. A variable can have a secret.
+type settings struct {
 	diagnosis.Settings
-	// Stale reports a process with other flags than a restart would give it.
-	Stale        bool                   `json:",omitzero"`
-	Surroundings diagnosis.Surroundings `json:",omitzero"`
-	// Snapshots are listed in the same session.
-	Snapshots Reading[[]catalog.Entry] `json:",omitzero"`
-
-	// command and variables are those of the next start, with the drop-ins.
 	command, variables []string
 }
 
@@ -41,7 +34,8 @@ type Settings struct {
 //go:embed scripts/settings.sh
 var settingsScript string
 
-func readSettings(ctx context.Context, cluster *inventory.Cluster, h *Host, trial *Reading[[]string]) (Settings, error) {
+// readSettings also fills the readings that share its session.
+func readSettings(ctx context.Context, cluster *inventory.Cluster, h *Host, to *diagnosis.Host) (diagnosis.Settings, error) {
 	unit := h.unit()
 	name, parse := unit.Name, templates.ReadUnit
 	if unit.IsPod() {
@@ -49,7 +43,7 @@ func readSettings(ctx context.Context, cluster *inventory.Cluster, h *Host, tria
 	}
 	installed, _, err := parse(h.Facts.Files[unit.Path].Text)
 	if err != nil {
-		return Settings{}, hint.Add(err, "run muster apply to write it again")
+		return diagnosis.Settings{}, hint.Add(err, "run muster apply to write it again")
 	}
 	args := append([]string{name, h.mainPID()}, surroundingsArgs(h, installed)...)
 	next := installed
@@ -62,33 +56,34 @@ func readSettings(ctx context.Context, cluster *inventory.Cluster, h *Host, tria
 			settingsScript,
 	})
 	if err != nil {
-		return Settings{}, err
+		return diagnosis.Settings{}, err
 	}
 	tried, out, _ := strings.Cut(out, endOfTrial)
-	*trial = trialOf(tried)
+	to.StartCheck = trialOf(tried)
 	around, out, _ := strings.Cut(out, endOfSurroundings)
 	wanted, _, err := parse(string(h.Want.Files[slices.IndexFunc(h.Want.Files, func(f desired.File) bool { return f.Path == unit.Path })].Content))
 	if err != nil {
-		return Settings{}, err
+		return diagnosis.Settings{}, err
 	}
 	s, err := compareSettings(out, installed, wanted, h.Facts.Record.Release == report.Release())
 	if err != nil {
-		return s, err
+		return s.Settings, err
 	}
-	if len(s.command)+len(s.variables) > 0 && trial.State != Absent {
+	if len(s.command)+len(s.variables) > 0 && !to.StartCheck.Absent() {
 		if len(s.command) > 0 {
 			next = s.command
 		}
-		*trial = retryStart(ctx, h, next, s.variables)
+		to.StartCheck = retryStart(ctx, h, next, s.variables)
 	}
-	s.command, s.variables, s.Edited = nil, nil, isEdited(next, wanted)
+	s.Edited, s.Stale = isEdited(next, wanted), s.Stale && !unit.IsPod()
 	snapshots, bytes := snapshotsIn(around, cluster, h)
-	s.Stale, s.Snapshots, s.Surroundings = s.Stale && !unit.IsPod(), snapshots, parseSurroundings(around, cluster.Backup, h, bytes)
-	return s, s.findOtherData(ctx, h)
+	to.LaterScheduled, to.Environment = snapshots, reading.Value(parseSurroundings(around, cluster.Backup, h, bytes))
+	err = s.findOtherData(ctx, h)
+	return s.Settings, err
 }
 
 // findOtherData keeps DataDir only if a person has directed the member to data that muster does not know.
-func (s *Settings) findOtherData(ctx context.Context, h *Host) error {
+func (s *settings) findOtherData(ctx context.Context, h *Host) error {
 	s.DataDirFile = cmp.Or(s.DataDirFile, h.unit().Manifest, h.unit().Path)
 	if h.unit().IsPod() {
 		s.DataDir = ""
@@ -109,7 +104,7 @@ func (s *Settings) findOtherData(ctx context.Context, h *Host) error {
 
 // compareSettings reads the output of settingsScript. Another release of muster sets other flags by
 // itself, so the flags of its unit count only as far as both have them.
-func compareSettings(output string, installed, wanted []string, sameRelease bool) (s Settings, err error) {
+func compareSettings(output string, installed, wanted []string, sameRelease bool) (s settings, err error) {
 	output, s.Restart, _ = strings.Cut(output, "\nmuster restart ")
 	parts := strings.Split(output, "\nmuster drop-in ")
 	var variables []string

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"muster/kvserver/report"
 	"muster/provision/archive"
 	"muster/provision/internal/diagnosis"
 )
@@ -14,47 +13,40 @@ type Tools interface {
 	// Spans lists the continuous backup, with its remains.
 	Spans(ctx context.Context) ([]archive.Span, error)
 	// Inspect reads the data directory of a host.
-	Inspect(ctx context.Context, host string) (Data, error)
-}
-
-// Data is what musterd has found in a data directory. It is zero for an empty one.
-type Data struct {
-	Found *report.Data `json:",omitzero"`
-	// Unusable says why musterd cannot open it.
-	Unusable string `json:",omitzero"`
+	Inspect(ctx context.Context, host string) (diagnosis.Data, error)
 }
 
 // needsSources reports whether the findings depend on the data directories or on the backups.
-func needsSources(seen *Result) bool {
-	_, rebuilds := seen.Findings.Rebuild()
-	return rebuilds || len(seen.Findings.With(diagnosis.NotInstalled)) > 0 ||
-		slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.CloneOf != "" })
+func (c *reader) needsSources(found diagnosis.Findings) bool {
+	_, rebuilds := found.Rebuild()
+	hasClone := slices.ContainsFunc(c.Hosts, func(h diagnosis.Host) bool { return h.Clone.Present() })
+	return rebuilds || hasClone || len(found.With(diagnosis.NotInstalled)) > 0
 }
 
 // readSources reads the slow evidence. The members that serve come last, so that a backup is not
 // ahead of them only because it was read later.
-func (c *reader) readSources(ctx context.Context, seen *Result) {
+func (c *reader) readSources(ctx context.Context, found diagnosis.Findings) {
 	c.readStore(ctx)
 	if c.o.Rebuilding || !c.o.IsCopy {
 		c.Original = readingOf(c.findOriginal(ctx))
 	}
-	if _, rebuilds := seen.Findings.Rebuild(); !rebuilds && !c.o.Rebuilding {
+	if _, rebuilds := found.Rebuild(); !rebuilds && !c.o.Rebuilding {
 		return
 	}
-	c.each(func(h *Host, to *HostReadings) {
-		if facts := to.Facts.Value; h.Remote == nil || facts.Unprivileged || facts.Mismatch != nil {
+	c.each(func(h *Host, to *diagnosis.Host) {
+		if facts := to.Facts.OrZero(); h.Remote == nil || facts.Unprivileged || facts.Mismatch != nil {
 			return
 		}
-		if to.Scheduled = ReadSnapshots(ctx, c.cluster, *h); !to.serves() || c.o.Salvaging {
+		if to.Scheduled = ReadSnapshots(ctx, c.cluster, *h); !to.Serves() || c.o.Salvaging {
 			to.Data = readingOf(c.o.Tools.Inspect(ctx, h.Name))
 		}
 	})
-	c.each(func(h *Host, to *HostReadings) {
+	c.each(func(h *Host, to *diagnosis.Host) {
 		// A quorum may also have formed in the meantime.
-		if to.serves() || to.Facts.Value.Started && ReadMetrics(ctx, *h).Value.Values[hasLeader] == 1 {
+		if to.Serves() || to.Facts.OrZero().Started && ReadMetrics(ctx, *h).OrZero().Values[diagnosis.HasLeaderMetric] == 1 {
 			c.readMember(ctx, h, to)
 		}
-		if c.o.Rebuilding && to.Member.Value.OwnRoute && !to.Member.Value.View.Learner {
+		if c.o.Rebuilding && to.Member.OrZero().OwnRoute && !to.Member.OrZero().View.Learner {
 			to.Contents = readingOf(ask(ctx, through(h), c.client, h.Serving.ClientURL, contentsOf))
 		}
 	})

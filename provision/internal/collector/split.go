@@ -12,31 +12,20 @@ import (
 	"muster/provision/internal/etcd/connpool"
 )
 
-// without returns the evidence as if the members of some hosts had not answered.
-func (e Evidence) without(names []string) Evidence {
-	e.Hosts = slices.Clone(e.Hosts)
-	for i, h := range e.Hosts {
-		if slices.Contains(names, h.Name) {
-			e.Hosts[i].Member.Value, e.Hosts[i].History.State, e.Hosts[i].History.Value.Voters = Answer{}, NotAsked, nil
-		}
-	}
-	return e
-}
-
 // readSurplus finds out what the members that serve another cluster have, and the others lack.
-func (c *reader) readSurplus(ctx context.Context, seen *Result) {
-	outcasts := diagnosis.Outcasts(seen.Observation)
-	at := slices.IndexFunc(c.Hosts, func(h HostReadings) bool {
-		return h.Member.Value.Led() && h.Member.Value.OwnRoute && !slices.Contains(outcasts, h.Name)
+func (c *reader) readSurplus(ctx context.Context, seen diagnosis.Evidence) {
+	outcasts := diagnosis.Outcasts(seen)
+	at := slices.IndexFunc(c.Hosts, func(h diagnosis.Host) bool {
+		return h.Member.OrZero().Led() && h.Member.OrZero().OwnRoute && !slices.Contains(outcasts, h.Name)
 	})
 	for i, h := range c.hosts {
-		if at >= 0 && slices.Contains(outcasts, h.Name) && c.Hosts[i].Member.Value.OwnRoute {
-			c.Hosts[i].Surplus = readingOf(c.surplusOf(ctx, h, c.hosts[at]))
+		if at >= 0 && slices.Contains(outcasts, h.Name) && c.Hosts[i].Member.OrZero().OwnRoute {
+			c.Hosts[i].DivergentKeys = readingOf(c.surplusOf(ctx, h, c.hosts[at]))
 		}
 	}
 }
 
-func (c *reader) surplusOf(ctx context.Context, outcast, regular *Host) (s diagnosis.Surplus, err error) {
+func (c *reader) surplusOf(ctx context.Context, outcast, regular *Host) (s diagnosis.DivergentKeys, err error) {
 	const newest = 100 // they fit into one transaction
 	own, err := ask(ctx, through(outcast), c.client, outcast.Serving.ClientURL,
 		func(ctx context.Context, client *connpool.Client) (*clientv3.GetResponse, error) {

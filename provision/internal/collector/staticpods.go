@@ -190,7 +190,7 @@ func refusalIn(l logLine) diagnosis.Quote {
 }
 
 // readKubeadm reads the static pods for which status has something to say, and tries the controlPlaneEndpoint.
-func (c APIServerHost) readKubeadm(ctx context.Context, to *APIServerReadings) {
+func (c APIServerHost) readKubeadm(ctx context.Context, to *diagnosis.APIServerHost) {
 	var node Node
 	host, err := c.Connect(ctx)
 	if err == nil {

@@ -55,8 +55,8 @@ func (o ControlPlane) ReadStores(ctx context.Context, host *remote.Host, machine
 	}
 	if s.place = manifest.Path; !chosen {
 		s.Manifest = manifest
-		s.Broken = p.Health(ctx, host).State != Present && !slices.ContainsFunc(s.Lists, func(l StoreList) bool {
-			return l.Outdated() && !slices.ContainsFunc(l.Have, func(store Store) bool { return store.Role == StayingMember && store.Try(ctx, host).State == Present })
+		s.Broken = !p.Health(ctx, host).Present() && !slices.ContainsFunc(s.Lists, func(l StoreList) bool {
+			return l.Outdated() && !slices.ContainsFunc(l.Have, func(store Store) bool { return store.Role == StayingMember && store.Try(ctx, host).Present() })
 		})
 	}
 	return s, ctx.Err()
@@ -70,9 +70,9 @@ func (o ControlPlane) findFormer(ctx context.Context, host *remote.Host, l Store
 	for i, s := range l.Have {
 		if s.Role == OtherStore && (besideMember || o.remembers(s)) {
 			asks = append(asks, func() {
-				state := s.Try(ctx, host).State
-				knownAndUnusable := o.remembers(s) && (state != Present || s.Misnamed(ctx, host))
-				if state == Absent || knownAndUnusable {
+				open := s.Try(ctx, host)
+				knownAndUnusable := o.remembers(s) && (!open.Present() || s.Misnamed(ctx, host))
+				if open.Absent() || knownAndUnusable {
 					l.Have[i].Role = FormerMember
 				}
 			})
@@ -86,7 +86,7 @@ func (o ControlPlane) remembers(s Store) bool {
 	if o.IsCopy {
 		return false
 	}
-	known := ReadLedger(o.Cluster).Value
+	known := ReadLedger(o.Cluster).OrZero()
 	return slices.Contains(known.ClientURLs(), "https://"+s.Address())
 }
 

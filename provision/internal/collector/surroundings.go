@@ -36,8 +36,8 @@ func surroundingsArgs(h *Host, command []string) []string {
 	return args
 }
 
-func parseSurroundings(output string, backup *inventory.Backup, h *Host, snapshotBytes int64) diagnosis.Surroundings {
-	s := diagnosis.Surroundings{SnapshotBytes: snapshotBytes}
+func parseSurroundings(output string, backup *inventory.Backup, h *Host, snapshotBytes int64) diagnosis.HostEnvironment {
+	s := diagnosis.HostEnvironment{SnapshotBytes: snapshotBytes}
 	ours := h.Facts.Files[h.unit().Path].Text
 	var kubelet string
 	var records []string

@@ -29,8 +29,8 @@ func (s Target) Phase() phase.State {
 	return phase.Of(hosts)
 }
 
-// noteUnfinished adds the unfinished operation to the facts of the hosts that have a part of it.
-func (c *reader) noteUnfinished(state phase.State) {
+// noteUnfinished adds the unfinished operation to the facts of a host that has a part of it.
+func (c *reader) noteUnfinished(h *Host, state phase.State, to *diagnosis.Facts) {
 	command := diagnosis.Command{Verb: diagnosis.Adopt}
 	switch {
 	case state.Record.Aborting:
@@ -40,30 +40,25 @@ func (c *reader) noteUnfinished(state phase.State) {
 	case state.Operation == phase.Return, state.Phase == phase.Disrupted:
 		command.Args = "--undo"
 	}
-	for i, h := range c.hosts {
-		f, to := h.Facts, &c.Hosts[i].Facts.Value
-		if h.Remote == nil {
-			continue
-		}
-		to.Unfinished = diagnosis.Unfinished{Bytes: f.WorkingBytes, InPlace: f.Adoption.InPlace, Returns: f.Adoption.ReturnMembers != ""}
-		to.Unfinished.CanAbort, to.Unfinished.Source, to.Unfinished.Leaving = state.CanAbort, state.Record.File, f.Record.Leaving
-		to.Unfinished.OtherServer = f.WorkingBytes > 0 && c.wantsOtherServer(h)
-		to.Unfinished.NoHistory = state.HasNoHistory(f)
-		to.Unfinished.OldServed = state.CanAbort && state.Record.Served
-		recorded := f.Restoring != (actual.Restoring{})
-		if state.Operation != phase.Restore {
-			recorded = f.Adoption != (actual.Adoption{})
-		}
-		switch {
-		case state.IsOutdated(f):
-			to.Unfinished.Outdated, to.Unfinished.Lost = true, state.IsLost(f)
-		case recorded && state.Blocks():
-			to.Interrupted = command
-		case recorded && state.Phase == phase.Switched:
-			to.Unfinished.Finish = command
-			if to.Start != "" && f.Guard.Refuses && state.StageOf(f) == phase.Staged { // the guard is that of the replaced member
-				to.Start = shellword.Join("rm -f " + h.Want.Paths.Guard + " && " + to.Start)
-			}
+	f := h.Facts
+	to.Unfinished = diagnosis.Unfinished{Bytes: f.WorkingBytes, InPlace: f.Adoption.InPlace, Returns: f.Adoption.ReturnMembers != ""}
+	to.Unfinished.CanAbort, to.Unfinished.Source, to.Unfinished.Leaving = state.CanAbort, state.Record.File, f.Record.Leaving
+	to.Unfinished.OtherServer = f.WorkingBytes > 0 && c.wantsOtherServer(h)
+	to.Unfinished.NoHistory = state.HasNoHistory(f)
+	to.Unfinished.OldServed = state.CanAbort && state.Record.Served
+	recorded := f.Restoring != (actual.Restoring{})
+	if state.Operation != phase.Restore {
+		recorded = f.Adoption != (actual.Adoption{})
+	}
+	switch {
+	case state.IsOutdated(f):
+		to.Unfinished.Outdated, to.Unfinished.Lost = true, state.IsLost(f)
+	case recorded && state.Blocks():
+		to.Interrupted = command
+	case recorded && state.Phase == phase.Switched:
+		to.Unfinished.Finish = command
+		if to.Start != "" && f.Guard.Refuses && state.StageOf(f) == phase.Staged { // the guard is that of the replaced member
+			to.Start = shellword.Join("rm -f " + h.Want.Paths.Guard + " && " + to.Start)
 		}
 	}
 }

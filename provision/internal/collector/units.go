@@ -15,19 +15,6 @@ import (
 	"muster/provision/remote"
 )
 
-// Log is what a host tells of the ends of its member.
-type Log struct {
-	// Lines are the last ones of a member that does not serve, oldest first.
-	Lines []string `json:",omitzero"`
-	// MissingProgram is the program of the unit, if it does not exist.
-	MissingProgram string `json:",omitzero"`
-	// Crash is the reason for a recent restart of a member that serves.
-	Crash string `json:",omitzero"`
-	// Starting reports a process that has just begun, and has not crashed before.
-	Starting bool          `json:",omitzero"`
-	Run      diagnosis.Run `json:",omitzero"`
-}
-
 // logScript prints the program $1 if it is missing, the age of the process $3 in seconds if it is
 // known, and then $2 lines of the log. Field 22 of stat is the start, in hundredths of a second since the boot.
 const logScript = `if [ -e "$1" ]; then echo; else echo "$1"; fi
@@ -46,10 +33,10 @@ func (h *Host) mainPID() string {
 	return "0"
 }
 
-func readLog(ctx context.Context, h *Host, to *HostReadings) {
-	facts, serves := to.Facts.Value, to.serves()
-	start, dated := to.Metrics.Value.Values[report.ProcessStart]
-	longAgo := dated && time.Since(time.Unix(int64(start), 0).Add(-facts.ClockOffset)) > crashShown
+func readLog(ctx context.Context, h *Host, to *diagnosis.Host) {
+	facts, serves := to.Facts.OrZero(), to.Serves()
+	start, dated := to.Metrics.OrZero().Values[report.ProcessStart]
+	longAgo := dated && time.Since(time.Unix(int64(start), 0).Add(-facts.Clock.Offset)) > crashShown
 	if !facts.Installed || facts.Unprivileged || serves && (facts.Restarts == 0 || longAgo) {
 		return
 	}
@@ -63,16 +50,16 @@ func readLog(ctx context.Context, h *Host, to *HostReadings) {
 	missing, text, _ := strings.Cut(out, "\n")
 	seconds, text, _ := strings.Cut(text, "\n")
 	age, unknown := time.ParseDuration(seconds + "s")
-	log := Log{Lines: strings.Split(strings.TrimSpace(text), "\n")}
+	log := diagnosis.Log{Lines: strings.Split(strings.TrimSpace(text), "\n")}
 	log.Starting = unknown == nil && age < startGrace && crashIn(log.Lines) == ""
 	if !facts.Running && strings.Contains(h.Facts.Files[h.unit().Path].Text, "ExecStart="+program+" ") {
 		log.MissingProgram = missing
 	}
 	switch {
 	case serves && unknown == nil && age > crashShown: // under the unit of 0.5.0 the metrics lack the start
-		log = Log{}
+		log = diagnosis.Log{}
 	case serves:
-		log = Log{Crash: crashIn(log.Lines)}
+		log = diagnosis.Log{Crash: crashIn(log.Lines)}
 		if log.Crash == "" && !h.unit().IsPod() { // the kubelet also counts reboots, and restarts by muster
 			log.Crash = "the end of the log has no reason"
 		}
@@ -80,7 +67,7 @@ func readLog(ctx context.Context, h *Host, to *HostReadings) {
 	if err == nil && (!serves || facts.Restarts >= diagnosis.ManyCrashes) {
 		log.Run, err = readRun(ctx, h.Remote, h.logSource(), serves)
 	}
-	if !serves && to.Metrics.State == Present && log.Run.End != "" { // the present run has come further
+	if !serves && to.Metrics.Present() && log.Run.End != "" { // the present run has come further
 		log.Run = diagnosis.Run{}
 	}
 	to.Log = readingOf(log, err)
@@ -107,16 +94,16 @@ func crashIn(lines []string) (end string) {
 }
 
 // readUnits reads the settings of the member and the result of its scheduled snapshots.
-func (c *reader) readUnits(ctx context.Context, h *Host, to *HostReadings) {
-	if facts := to.Facts.Value; facts.Installed && !facts.Unprivileged {
-		to.Settings = readingOf(readSettings(ctx, c.cluster, h, &to.Trial))
-		to.Witness = readHostWitness(ctx, h, facts)
+func (c *reader) readUnits(ctx context.Context, h *Host, to *diagnosis.Host) {
+	if facts := to.Facts.OrZero(); facts.Installed && !facts.Unprivileged {
+		to.Settings = readingOf(readSettings(ctx, c.cluster, h, to))
+		to.DependencyError = readHostWitness(ctx, h, facts)
 	}
 	if h.Remote == nil || h.Want.Backup == nil {
 		return
 	}
-	if c.Setup.Periodic && !c.Setup.Spared && to.Facts.Value.Installed && !to.Facts.Value.Unprivileged {
-		to.Sent = ReadSent(ctx, c.cluster, *h, c.o.Inspects)
+	if c.Setup.SnapshotOnly && !c.Setup.ReadOnlyLocation && to.Facts.OrZero().Installed && !to.Facts.OrZero().Unprivileged {
+		to.UploadStatus = ReadSent(ctx, c.cluster, *h, c.o.Inspects)
 	}
 	unit := h.Want.Paths.BackupService
 	out, err := h.run(ctx, remote.Command{Label: "read the state of " + unit, Script: `systemctl show --property=Result "$1"`, Args: []string{unit}, AsLogin: true})

@@ -45,7 +45,7 @@ func (h *Host) logSource() string {
 }
 
 // readHostWitness is not asked while the member runs and has what it needs.
-func readHostWitness(ctx context.Context, h *Host, facts diagnosis.Host) Reading[diagnosis.Quote] {
+func readHostWitness(ctx context.Context, h *Host, facts diagnosis.Facts) Reading[diagnosis.Quote] {
 	source := "needs:" + h.unit().Name
 	switch {
 	case facts.MissingMount != "":

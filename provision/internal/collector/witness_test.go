@@ -77,7 +77,7 @@ func TestOnlyAnAnswerOfMusterdDecidesATrial(t *testing.T) {
 		banner + "exit status 124":                                    "failed []",
 		"exit status 124":                                             "failed []",
 	} {
-		if got := trialOf(output); fmt.Sprint(got.State, " ", got.Value) != want {
+		if got := trialOf(output); fmt.Sprint(stateOf(got), " ", got.OrZero()) != want {
 			t.Errorf("%q: got %+v", output, got)
 		}
 	}

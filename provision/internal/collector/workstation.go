@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"muster/kvserver/report"
 	"muster/pki/pemfile"
+	"muster/provision/base/reading"
 	"muster/provision/etcdclient"
 	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
@@ -18,37 +18,28 @@ import (
 	"muster/provision/inventory/calendar"
 )
 
-// Certificates describes the certificate directory, as in diagnosis.Workstation.
-type Certificates struct {
-	CAs                      []string
-	CAExpires, ClientExpires time.Time
-	Signer                   diagnosis.Certificate `json:",omitzero"`
-	CanSign, NeedsKey        bool
-	Outdated, OutdatedHint   string `json:",omitzero"`
-}
-
 // ReadLedger reads what the workstation remembers of a cluster.
 func ReadLedger(cluster *inventory.Cluster) Reading[workstation.Ledger] {
-	r := readingOf(workstation.ReadLedger(cluster))
-	if r.State == Failed && r.Hint == "" {
-		r.Hint = "without it muster cannot tell whether the members were rolled back: put back a readable copy, " +
-			"or check the data and delete " + workstation.LedgerPath(cluster)
+	ledger, err := workstation.ReadLedger(cluster)
+	if err != nil && hint.Of(err) == "" {
+		err = hint.Add(err, "without it muster cannot tell whether the members were rolled back: put back a readable copy, "+
+			"or check the data and delete "+workstation.LedgerPath(cluster))
 	}
-	return r
+	return readingOf(ledger, err)
 }
 
 // SparedPlace returns the backup place that the ledger of a copy reserves for its original. If that ledger
 // cannot be read, the place in the inventory may be the one.
 func SparedPlace(cluster *inventory.Cluster) string {
 	known := ReadLedger(cluster)
-	if known.State == Failed && cluster.Backup != nil && workstation.IsSeparate(cluster) {
+	if known.Failed() && cluster.Backup != nil && workstation.IsSeparate(cluster) {
 		return cluster.Backup.To
 	}
-	return known.Value.Spares
+	return known.OrZero().Spares
 }
 
 func (c *reader) readWorkstation(s Target) {
-	c.Setup = Setup{
+	c.Setup = diagnosis.Setup{
 		PKIDir: c.cluster.PKI.Dir, ExternalCA: c.cluster.PKI.External, Undecided: c.o.Tools == nil,
 		Inspects:         c.o.Inspects,
 		Stacked:          c.cluster.Topology == inventory.Stacked,
@@ -58,19 +49,22 @@ func (c *reader) readWorkstation(s Target) {
 		RenewedElsewhere: c.cluster.Ignores(string(diagnosis.NoRenewal)),
 		RenewalAdvice:    workstation.RenewalAdvice(c.cluster),
 		DeliversTo:       deliversTo(c.cluster),
-		Spared:           c.o.Spared, ForeignLedger: c.o.IsCopy && !workstation.IsSeparate(c.cluster),
+		ReadOnlyLocation: c.o.Spared, ForeignLedger: c.o.IsCopy && !workstation.IsSeparate(c.cluster),
 	}
 	c.Setup.ExposedKeys = ExposedKeys(c.o.PKI, c.cluster, c.Setup.Exposure)
 	if b := c.cluster.Backup; b != nil {
 		c.Setup.BackupTo, c.Setup.BackupEvery, c.Setup.Encrypted = b.To, b.Every.Duration(), b.Recipient != ""
 	}
 	if c.cluster.SendsSnapshots() {
-		c.Setup.Periodic, c.Setup.BackupEvery = true, calendar.MaxGap(c.cluster.Backup.Schedule)
+		c.Setup.SnapshotOnly, c.Setup.BackupEvery = true, calendar.MaxGap(c.cluster.Backup.Schedule)
 	}
 	c.Ledger, c.Certificates = ReadLedger(c.cluster), readingOf(c.readCertificates())
 	c.Snapshots = readingOf(workstation.Snapshots(c.cluster, workstation.Dir(c.cluster)))
-	c.Copies = readingOf(c.o.PKI.Copies(c.Now))
-	c.Ledger.Value.UseHosts(s.Records())
+	c.Exports = readingOf(c.o.PKI.Copies(c.Now))
+	if ledger, ok := c.Ledger.Get(); ok {
+		ledger.UseHosts(s.Records())
+		c.Ledger = reading.Value(ledger)
+	}
 }
 
 // deliversTo returns the names and addresses of the machines that get the certificate of the kube-apiserver.
@@ -99,7 +93,7 @@ func (s Target) Records() (hosts []workstation.Host) {
 }
 
 // readCertificates also sets the client, if its certificate is valid.
-func (c *reader) readCertificates() (w Certificates, err error) {
+func (c *reader) readCertificates() (w diagnosis.CertificateDir, err error) {
 	ca, pair, err := c.o.PKI.OpenClient()
 	if err != nil {
 		return w, err
@@ -126,37 +120,6 @@ func (c *reader) readCertificates() (w Certificates, err error) {
 	_, due, unfit := c.o.PKI.Examine(spec)
 	w.NeedsKey = unfit == nil && len(due) > 0 // an operation refuses an unfit directory with its own reason
 	return w, nil
-}
-
-// useWorkstation takes over the certificates, and the ledger unless that describes
-// another cluster of the same name.
-func (r *Result) useWorkstation() {
-	e := r.Evidence
-	certs, known := e.Certificates.Value, e.Ledger.Value
-	r.Workstation = diagnosis.Workstation{
-		PKIDir: e.Setup.PKIDir, ExternalCA: e.Setup.ExternalCA, PKIError: e.Certificates.Error,
-		CAs: certs.CAs, CAExpires: certs.CAExpires, ClientExpires: certs.ClientExpires, CanSign: certs.CanSign, NeedsKey: certs.NeedsKey,
-		Outdated: certs.Outdated, OutdatedHint: certs.OutdatedHint, Signer: certs.Signer, KeyElsewhere: e.Setup.KeyElsewhere, Exposure: e.Setup.Exposure,
-		RenewalAdvice: e.Setup.RenewalAdvice, Copies: e.Copies.Value, DeliversTo: e.Setup.DeliversTo, ExposedKeys: e.Setup.ExposedKeys,
-	}
-	ours := slices.ContainsFunc(e.Hosts, func(h HostReadings) bool {
-		return known.Has(h.ClientURL) || h.Facts.Value.ClusterID == known.ClusterID
-	})
-	superseded := slices.ContainsFunc(r.Hosts, func(h diagnosis.Host) bool { return h.Member.Serves && slices.Contains(known.Replaced, h.ClusterID) })
-	switch w := &r.Workstation; {
-	case e.Setup.ForeignLedger:
-	case !ours && superseded && len(known.Members) > 0:
-		w.Elsewhere = endpoints(known.Members)
-	default:
-		r.Ledger = known
-		w.ClusterID, w.Lineage, w.Revision = known.ClusterID, report.At("", known.Lineage).Lineage, known.Reached
-		w.NoSchedule = e.Ledger.Err() == nil && !e.Setup.RenewedElsewhere && e.Now.Sub(known.RenewalRun) > diagnosis.RenewalDays*24*time.Hour
-		w.Replaced, w.Since, w.Deleted = known.Replaced, known.Since, known.Deleted
-		for i, h := range e.Hosts {
-			r.Hosts[i].Relocated = !h.Facts.Value.Installed && h.Facts.Value.ClusterID == known.ClusterID &&
-				slices.ContainsFunc(known.Members, func(m workstation.Member) bool { return m.Name == h.Name && m.ClientURL != h.ClientURL })
-		}
-	}
 }
 
 func endpoints(members []workstation.Member) (urls []string) {

@@ -5,45 +5,100 @@ import (
 	"strings"
 )
 
-// checkAdvice lets the findings begin with a step that is allowed. A command that would refuse keeps its
+// inOrderOfRepair turns the findings into steps. It knows no single rule: it goes by the commands that the findings name.
+func inOrderOfRepair(c *cluster, shown []result) (steps Findings) {
+	for _, r := range quorumFirst(c, shown) {
+		r.failed = nil
+		steps = append(steps, r.Finding)
+	}
+	return allowedFirst(c, withObstructions(c, steps))
+}
+
+// quorumFirst puts the start of members before an unreachable host, if that alone ends an outage.
+func quorumFirst(c *cluster, shown []result) []result {
+	var starts, away, rest []result
+	for _, r := range shown {
+		startsMember := slices.Contains([]Code{KubeletStopped, CannotStart, MemberStopped}, r.Code) || r.Code == MemberFailing && r.Needs == ""
+		switch {
+		case startsMember:
+			starts = append(starts, r)
+		case r.Code == HostUnreachable:
+			away = append(away, r)
+		case r.Warning || r.rule.stage == always:
+			rest = append(rest, r)
+		default: // another problem may keep the cluster down
+			return shown
+		}
+	}
+	if len(away) == 0 || len(starts) == 0 || c.Serves() || shown[0].Code != HostUnreachable {
+		return shown
+	}
+	return slices.Concat(starts, away, rest)
+}
+
+// withObstructions turns a warning into a problem if a command that another finding names would refuse because of it.
+func withObstructions(c *cluster, all Findings) Findings {
+	steps := only(all, func(f Finding) bool {
+		needsPersonAnyway := slices.ContainsFunc(all, func(g Finding) bool { return g.Where == f.Where && !g.Warning && g.Needs != "" })
+		return !f.Refuses || f.Needs != Inspection || !needsPersonAnyway
+	})
+	refused := only(c.hosts, func(h host) bool { return Findings(steps).refuse(h.Name) })
+	// apply leaves out a minority of the hosts, and repairs the others.
+	minority := 2*(len(refused)+len(c.unreachable())) < len(c.hosts)
+	for i, f := range steps {
+		isObstructed := func(g Finding) bool {
+			goesOnWithout := g.Next.Verb == Apply && minority && g.Where != f.Where && g.Where != Cluster
+			return g.Next.Verb.changesHosts() && !goesOnWithout
+		}
+		if f.Refuses && slices.ContainsFunc(steps, isObstructed) {
+			steps[i].Warning = false
+		}
+	}
+	return steps
+}
+
+// refuse reports whether the commands that change hosts refuse one because of a finding.
+func (all Findings) refuse(name string) bool {
+	return slices.ContainsFunc(all, func(f Finding) bool { return f.Refuses && (f.Where == name || f.Where == Cluster) })
+}
+
+// allowedFirst lets the findings begin with a step that is allowed. A command that would refuse keeps its
 // place in the way out, behind those that make it possible.
-func (d *diagnosis) checkAdvice() {
-	for i := range d.found {
-		f := &d.found[i]
+func allowedFirst(c *cluster, steps Findings) Findings {
+	for i, f := range steps {
 		if f.Needs != "" {
 			continue
 		}
-		if condition := d.unmet(*f); condition != "" {
-			f.Needs, f.Remedy = EarlierFix, "when "+condition+", "+f.Remedy
+		if condition := unmet(c, steps, f); condition != "" {
+			steps[i].Needs, steps[i].Remedy = EarlierFix, "when "+condition+", "+f.Remedy
 		}
 	}
-	first, _ := d.found.First()
-	if first.Needs != EarlierFix {
-		return
+	problem, _ := steps.First()
+	if problem.Needs != EarlierFix {
+		return steps
 	}
-	at := slices.IndexFunc(d.found, func(f Finding) bool { return !f.Warning && f.Needs != EarlierFix })
+	at := slices.IndexFunc(steps, func(f Finding) bool { return !f.Warning && f.Needs != EarlierFix })
 	if at < 0 {
-		d.found = slices.Insert(d.found, 0, Finding{
+		return slices.Insert(steps, 0, Finding{
 			Where: Cluster, Code: MemberFailing, Needs: Inspection, Next: Command{Verb: Doctor},
-			What:   "the next repair is possible only when " + d.unmet(first) + ", and muster does not know what prevents that",
+			What:   "the next repair is possible only when " + unmet(c, steps, problem) + ", and muster does not know what prevents that",
 			Remedy: "if members have just started, wait half a minute; otherwise run muster doctor, and muster logs",
 		})
-		return
 	}
-	allowed := d.found[at]
-	d.found = slices.Insert(slices.Delete(d.found, at, at+1), 0, allowed)
+	allowed := steps[at]
+	return slices.Insert(slices.Delete(steps, at, at+1), 0, allowed)
 }
 
 // unmet returns a condition of the command of a finding that does not hold, or "".
-func (d *diagnosis) unmet(f Finding) string {
+func unmet(c *cluster, all Findings, f Finding) string {
 	verb := f.Next.Verb
 	needsHosts := verb == Apply || verb == Replace || (verb.Rebuilds() && f.Next != AbortRestore)
 	if !needsHosts {
 		return ""
 	}
 	var left []string
-	for _, h := range d.hosts {
-		if !d.isRefused(h) {
+	for _, h := range c.hosts {
+		if !isRefused(all, h) {
 			continue
 		}
 		left = append(left, h.Name)
@@ -51,8 +106,8 @@ func (d *diagnosis) unmet(f Finding) string {
 			return "muster can work on " + h.Name
 		}
 	}
-	_, blocked := d.found.Blocking()
-	_, noPKI := d.found.With(PKIMissing, PKIOutdated).First()
+	_, blocked := all.Blocking()
+	_, noPKI := all.With(PKIMissing, PKIOutdated).First()
 	switch {
 	case verb.Rebuilds():
 		return ""
@@ -60,18 +115,17 @@ func (d *diagnosis) unmet(f Finding) string {
 		return "the cluster has its data again"
 	case noPKI:
 		return "this workstation has the certificates of the cluster"
-	case verb == Replace && len(d.serving()) == 0:
+	case verb == Replace && !c.Serves():
 		return "the cluster has a quorum"
-	case verb == Apply && len(left) > 0 && d.mayLeaveOut(left) != nil:
+	case verb == Apply && len(left) > 0 && mayLeaveOut(c, left) != nil:
 		return "muster can work on " + strings.Join(left, ", ")
 	}
 	return ""
 }
 
 // isRefused reports a host that an operation cannot connect to, or that fails its checks.
-func (d *diagnosis) isRefused(h host) bool {
-	unfit := len(h.Unfit) > 0 && !d.has(NotInstalled, Interrupted, RestoredByHand) // these hide the checks of apply
-	return h.Unreachable != "" || unfit || slices.ContainsFunc(d.found, func(f Finding) bool {
-		return f.Refuses && (f.Where == h.Name || f.Where == Cluster)
-	})
+func isRefused(all Findings, h host) bool {
+	unfit := h.Facts.Is(func(f Facts) bool { return len(f.Unfit) > 0 })
+	skipsChecks := all.has(NotInstalled, Interrupted, RestoredByHand) // these hide the checks of apply
+	return h.IsUnreachable() || unfit && !skipsChecks || all.refuse(h.Name)
 }

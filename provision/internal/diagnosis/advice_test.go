@@ -7,12 +7,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"muster/provision/base/reading"
 )
 
 // fault is something that is wrong with one host.
 type fault struct {
 	name  string
-	shows func(*Host)
+	shows func(*machine)
 	// cures are the commands that end it, as "VERB" or "exec SCRIPT". Without any, only a person can.
 	cures []string
 	// stacked is set if it needs a kubelet.
@@ -20,40 +22,40 @@ type fault struct {
 }
 
 func faults() []fault {
-	both := func(changes ...func(*Host)) func(*Host) {
-		return func(h *Host) {
+	both := func(changes ...func(*machine)) func(*machine) {
+		return func(h *machine) {
 			for _, change := range changes {
 				change(h)
 			}
 		}
 	}
-	refuses := func(text string) func(*Host) {
-		return both(exits("error: "+text), func(h *Host) { h.Trial = Reading[[]string]{State: Present, Value: []string{text}} })
+	refuses := func(text string) func(*machine) {
+		return both(exits("error: "+text), func(h *machine) { h.StartCheck = reading.Value([]string{text}) })
 	}
 	noKubelet := both(installed(Installation{KubeletStopped: true}), unfit(KubeletStopped))
 	noKey := installed(Installation{Obstacles: []string{"peer.key is missing"}})
 	installs, replaces := []string{"apply", "replace", "recover"}, []string{"replace own", "recover"}
 	return []fault{
 		{name: "stopped", shows: stops, cures: append([]string{"exec start"}, installs...)},
-		{name: "hangs", shows: both(silent, func(h *Host) { h.Member.Mute, h.Restart = true, "restart" }), cures: []string{"exec restart", "recover"}},
+		{name: "hangs", shows: both(silent, func(h *machine) { fail(&h.Metrics, TimedOut); h.Restart = "restart" }), cures: []string{"exec restart", "recover"}},
 		{name: "emptied", shows: empties, cures: replaces},
 		{name: "new machine", shows: isNew, cures: replaces},
 		{name: "cloned", shows: has(`{"name": "other"}`), cures: replaces},
 		{name: "truncated", shows: refuses("open the store in /data/kv: object size mismatch"), cures: replaces},
 		{name: "unknown damage", shows: refuses("read /data/kv/7: bad magic"), cures: replaces},
-		{name: "damaged etcd", shows: both(exits(), func(h *Host) { h.Run = Run{End: "ended", Quote: Quote{Line: "wal: crc mismatch"}} }), cures: replaces},
+		{name: "damaged etcd", shows: both(exits(), func(h *machine) { h.log.Run = Run{End: "ended", Quote: Quote{Line: "wal: crc mismatch"}} }), cures: replaces},
 		{name: "down without its key", shows: both(exits("error: no key"), noKey), cures: installs},
 		{name: "runs without its key", shows: noKey, cures: installs},
-		{name: "wrong certificate", shows: both(silent, noKey, func(h *Host) { h.Member.Untrusted = true }), cures: installs},
-		{name: "edited unit", shows: both(refuses("unknown flag"), func(h *Host) { h.Settings.Edited = true }), cures: installs},
+		{name: "wrong certificate", shows: both(silent, noKey, func(h *machine) { h.Untrusted = true }), cures: installs},
+		{name: "edited unit", shows: both(refuses("unknown flag"), func(h *machine) { h.settings.Edited = true }), cures: installs},
 		{name: "no kubelet", shows: both(exits(), noKubelet), cures: []string{"exec systemctl start kubelet"}, stacked: true},
 		{name: "kubeadm reset", shows: both(empties, noKubelet), stacked: true},
 		{name: "new node", shows: both(isNew, unfit(KubeletStopped)), stacked: true},
 		{name: "file of the operator", shows: refuses("--auth-token: open /srv/key: no such file")},
 		{name: "unknown error", shows: exits("error: surprise")},
-		{name: "etcd without its record", shows: both(isNew, func(h *Host) { h.HasData = true })},
+		{name: "etcd without its record", shows: both(isNew, func(h *machine) { h.HasData = true })},
 		{name: "away", shows: vanishes},
-		{name: "unmounted", shows: both(empties, func(h *Host) { h.MissingMount = "/data" })},
+		{name: "unmounted", shows: both(empties, func(h *machine) { h.MissingMount = "/data" })},
 		{name: "port taken", shows: both(exits("error: bind"), unfit(PortTaken))},
 		{name: "stopped and unfit", shows: both(stops, unfit(HostUnfit))},
 	}
@@ -62,20 +64,20 @@ func faults() []fault {
 // trouble has the faults of a cluster, by host.
 type trouble map[string]fault
 
-func (all trouble) evidence(size int) Observation {
+func (all trouble) evidence(size int) Evidence {
 	o := healthy(size)
 	for name, f := range all {
 		on(name, f.shows)(&o)
-		o.Stacked = o.Stacked || f.stacked
+		o.Setup.Stacked = o.Setup.Stacked || f.stacked
 	}
-	if serving := newDiagnosis(o).serving(); len(serving) <= size/2 {
+	if serving := newCluster(o.evidence()).serving(); len(serving) <= size/2 {
 		on(names(serving, ""), waits)(&o)
 	}
-	return o
+	return o.evidence()
 }
 
 // refusal asks the guard, and has the conditions that the commands check for themselves.
-func refusal(f Finding, o Observation, found Findings) error {
+func refusal(f Finding, o Evidence, found Findings) error {
 	if f.Needs != "" {
 		return nil
 	}
@@ -83,11 +85,11 @@ func refusal(f Finding, o Observation, found Findings) error {
 	var left []string
 	for _, h := range o.Hosts {
 		_, beyondRepair := lost.About(h.Name)
-		if h.Unreachable != "" || len(h.Unfit) > 0 || (beyondRepair && verb == Apply) {
+		if !h.Facts.Is(func(f Facts) bool { return len(f.Unfit) == 0 }) || (beyondRepair && verb == Apply) {
 			left = append(left, h.Name)
 		}
 	}
-	own := newDiagnosis(o).named(f.Where)
+	own := o.Of(f.Where)
 	_, blocked := found.Blocking()
 	isLeft := func(name string) bool { return slices.Contains(left, name) }
 	switch {
@@ -103,7 +105,7 @@ func refusal(f Finding, o Observation, found Findings) error {
 		return errors.New("no quorum")
 	case len(left) > 0:
 		return Allow(Operation{Action: LeaveOut, Names: left}, o)
-	case verb == Apply && !own.Member.Serves && !own.Member.Untrusted:
+	case verb == Apply && !own.Serves() && !own.Untrusted:
 		return Allow(Operation{Action: Reconfigure, Names: []string{f.Where}}, o)
 	}
 	return nil
@@ -166,7 +168,7 @@ func TestAdviceForFaultsAndTheirPairs(t *testing.T) {
 
 func TestTheQuorumComesFirst(t *testing.T) {
 	found := Of(trouble{"b": faults()[2], "c": faults()[1]}.evidence(3))
-	if got := summary(found); got != "c member-failing: exec c -- restart; b member-emptied: replace b (earlier-fix)" {
+	if got := summary(found); got != "c member-failing: exec c -- restart; b member-emptied: replace b (earlier-fix); c not-read: status (inspection) warning" {
 		t.Error(got)
 	}
 }

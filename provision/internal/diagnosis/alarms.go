@@ -9,10 +9,10 @@ import (
 )
 
 // alarmed returns the IDs of the members with an alarm.
-func (d *diagnosis) alarmed(kind string) []string {
+func (c *cluster) alarmed(kind string) []string {
 	var ids []string
-	for _, h := range d.hosts {
-		for _, alarm := range h.Member.Alarms {
+	for _, h := range c.hosts {
+		for _, alarm := range h.Alarms() {
 			if alarm.Type == kind && !slices.Contains(ids, alarm.MemberID) {
 				ids = append(ids, alarm.MemberID)
 			}
@@ -22,126 +22,102 @@ func (d *diagnosis) alarmed(kind string) []string {
 }
 
 // hostOf returns the name of the host of a member, or Cluster if no host has it.
-func (d *diagnosis) hostOf(id string) string {
-	if hosts := d.only(func(h host) bool { return h.Member.ID == id || h.MemberID == id }); len(hosts) > 0 {
-		return hosts[0].Name
+func hostOf(c *cluster, id string) string {
+	for _, h := range c.hosts {
+		if h.AnsweredID() == id || h.Facts.Is(func(f Facts) bool { return f.MemberID == id }) {
+			return h.Name
+		}
 	}
 	return Cluster
 }
 
-func (d *diagnosis) hasWrongData(h host) bool {
-	_, found := d.found.With(DataDiffers).About(h.Name)
-	return found
-}
-
 func isSeal(memberID string) bool { return memberID == strconv.FormatUint(SealID, 16) }
 
-// sealed reports the block of writes that a command has left. An interrupted adoption ends its own.
-func (d *diagnosis) sealed() {
-	if !d.isSealed() {
-		return
+// blockedWrites reports the block of writes that a command has left. An interrupted adoption ends its own.
+func blockedWrites(c *cluster) (found Findings) {
+	if !isSealed(c) {
+		return found
 	}
-	d.add(Finding{
+	found = append(found, Finding{
 		Where: Cluster, Code: WritesBlocked, Needs: Inspection, Next: disarm,
 		What:   "writes are blocked: recover, reset or a change of the server has raised the alarm CORRUPT for that, and has not ended",
 		Remedy: "unless that command still runs, repeat it; to allow writes without it, " + disarm.run(),
 	})
-}
-
-// wrongData finds members whose keys differ although their history is the same.
-func (d *diagnosis) wrongData() {
-	for _, id := range slices.DeleteFunc(d.alarmed("CORRUPT"), isSeal) {
-		f := Finding{Where: d.hostOf(id), Code: DataDiffers, What: "alarm CORRUPT: the data of this member differs from that of the others, and all writes are refused"}
-		f.Next = Command{Replace, f.Where}
-		f.Remedy = f.Next.run()
-		if f.Where == Cluster {
-			f.What, f.Next, f.Needs = fmt.Sprintf("alarm CORRUPT about member %s, which no host has; all writes are refused", id), disarm, Inspection
-			f.Remedy = "if no other finding reports different data, run " + disarm.String()
-		}
-		d.add(f)
-	}
-	d.damagedValues()
-	if !d.refusedStarts() {
-		d.differentKeys()
-	}
-	for _, h := range d.only(func(h host) bool { return h.Member.HashError != "" && !h.Member.Denied }) {
-		d.add(Finding{
-			Where: h.Name, Code: NotCompared, Needs: Inspection, Next: status,
-			What: "the keys of this member could not be compared with those of the others: " + h.Member.HashError, Remedy: status.run() + " again",
-		})
-	}
-}
-
-// damagedValues finds the members that still run although they have read a wrong value.
-func (d *diagnosis) damagedValues() {
-	sound := d.only(func(h host) bool { return h.Member.Serves && h.Member.Damage == "" })
-	for _, h := range d.only(func(h host) bool { return h.Member.Damage != "" && !d.hasWrongData(h) }) {
-		f := Finding{Where: h.Name, Code: DataDiffers, What: h.Member.Damage, Next: Command{Replace, h.Name}}
-		if f.Remedy = f.Next.run(); len(sound) <= len(d.Voters)/2 {
-			f.Next, f.Needs = status, Inspection
-			f.Remedy = "no majority of sound members can replace it: bring the other members back, or write that key again and compact the history, or restore a backup"
-		}
-		d.add(f)
-	}
+	return found
 }
 
 func size(bytes int64) string { return humanize.IBytes(uint64(max(0, bytes))) }
 
-func (d *diagnosis) noSpace() {
-	ids := d.alarmed("NOSPACE")
-	if len(ids) == 0 {
-		return
-	}
-	f := Finding{Where: d.hostOf(ids[0]), Code: NoSpace, Next: disarm, What: "alarm NOSPACE: writes are refused"}
-	full := d.only(func(h host) bool { return h.Member.isFullWith(h.Member.Counted()) })
-	switch {
-	case len(full) > 0 && d.defragHelps(full[0].Member):
-		m := full[0].Member
-		f.What += fmt.Sprintf(", because etcd's file has %s of its quota of %s, and keeps the space of deleted data", size(m.FileSize), size(m.Quota))
-		f.Next, f.Remedy = defrag, defragment+"; then "+disarm.run()
-	case len(full) > 0:
-		m := full[0].Member
-		f.What += fmt.Sprintf(", because the database has %s of its quota of %s", size(m.Counted()), size(m.Quota)) + d.consumer()
-		f.Needs = Quota
-		f.Remedy = d.freeQuota(m) + "; if the alarm remains, run " + disarm.String()
-	case d.has(DiskFull):
-		f.What, f.Needs, f.Remedy = f.What+", because disks are almost full", DiskSpace, "free disk space; if the alarm remains, run "+disarm.String()
-	default:
-		f.What, f.Remedy = f.What+", although there is space again", disarm.run()
-	}
-	d.add(f)
+// database is that of a member, with its revision.
+type database struct {
+	Database
+	revision int64
 }
 
-// Counted returns the bytes that the server compares with its quota.
-func (m Member) Counted() int64 { return max(m.InUse, m.FileSize) }
+// databases returns those of the members that have answered.
+func databases(c *cluster) (all []database) {
+	for _, h := range c.hosts {
+		if db, known := h.Database(); known {
+			all = append(all, database{db, h.Revision()})
+		}
+	}
+	return all
+}
+
+func noSpace(c *cluster) Findings {
+	ids := c.alarmed("NOSPACE")
+	if len(ids) == 0 {
+		return nil
+	}
+	f := Finding{Where: hostOf(c, ids[0]), Code: NoSpace, Next: disarm, What: "alarm NOSPACE: writes are refused"}
+	full := only(databases(c), func(db database) bool { return db.isFullWith(db.Counted()) })
+	switch {
+	case len(full) > 0 && defragHelps(c, full[0]):
+		f.What += fmt.Sprintf(", because etcd's file has %s of its quota of %s, and keeps the space of deleted data",
+			size(full[0].FileSize), size(full[0].Quota))
+		f.Next, f.Remedy = defrag, defragment+"; then "+disarm.run()
+	case len(full) > 0:
+		f.What += fmt.Sprintf(", because the database has %s of its quota of %s", size(full[0].Counted()), size(full[0].Quota))
+		f.What += describeConsumer(c)
+		f.Needs, f.Remedy = Quota, freeQuota(c, full[0])+"; if the alarm remains, run "+disarm.String()
+	case len(fullDisks(c)) > 0:
+		f.What += ", because disks are almost full"
+		f.Needs, f.Remedy = DiskSpace, "free disk space; if the alarm remains, run "+disarm.String()
+	default:
+		f.What += ", although there is space again"
+		f.Remedy = disarm.run()
+	}
+	return Findings{f}
+}
 
 // isFullWith allows for a request of 1.5 MiB: the alarm is raised for the one that does not fit.
-func (m Member) isFullWith(bytes int64) bool {
-	return m.Quota > 0 && bytes > m.Quota-max(m.Quota/20, min(2<<20, m.Quota/2))
+func (db Database) isFullWith(bytes int64) bool {
+	return db.Quota > 0 && bytes > db.Quota-max(db.Quota/20, min(2<<20, db.Quota/2))
 }
 
 // defragHelps reports that an etcd has enough room without the free pages of its file.
-func (d *diagnosis) defragHelps(m Member) bool {
-	needed := m.InUse
-	if d.Largest != nil { // etcd counts the pages that a compaction has freed only after further writes
+func defragHelps(c *cluster, db database) bool {
+	needed := db.InUse
+	if largest, ok := c.Largest.Get(); ok { // etcd counts the pages that a compaction has freed only after further writes
 		const overhead = 4
-		needed = min(needed, overhead*d.Largest.StoreBytes)
+		needed = min(needed, overhead*largest.StoreBytes)
 	}
-	return m.FileSize > 0 && needed*100 < m.Quota*quotaWarning && !m.isFullWith(needed)
+	return db.FileSize > 0 && needed*100 < db.Quota*quotaWarning && !db.isFullWith(needed)
 }
 
 var defragment = defrag.run() + ", which pauses one member at a time"
 
-// consumer continues the description of a full quota.
-func (d *diagnosis) consumer() string {
-	c := d.Largest
-	if d.CountTimedOut {
+// describeConsumer continues the description of a full quota.
+func describeConsumer(c *cluster) string {
+	largest, ok := c.Largest.Get()
+	switch {
+	case c.Largest.FailedFor(TimedOut):
 		return "; counting its keys took too long, but muster top shows what fills it"
-	}
-	if c == nil {
+	case !ok:
 		return "; muster top shows what fills it"
 	}
-	return fmt.Sprintf("; the largest consumer is %s, with %s live and %s in old versions (muster top shows more)", c.Name, size(c.LiveBytes), size(c.OldBytes))
+	return fmt.Sprintf("; the largest consumer is %s, with %s live and %s in old versions (muster top shows more)",
+		largest.Name, size(largest.LiveBytes), size(largest.OldBytes))
 }
 
 // quotaWarning is the percentage of the quota from which there is a warning, as in the alert
@@ -149,14 +125,15 @@ func (d *diagnosis) consumer() string {
 const quotaWarning = 80
 
 // quotaAlmostFull warns once, because all members have the same data.
-func (d *diagnosis) quotaAlmostFull() {
-	full := d.only(func(h host) bool { m := h.Member; return m.Quota > 0 && m.Counted()*100/m.Quota >= quotaWarning })
+func quotaAlmostFull(c *cluster) Findings {
+	full := only(databases(c), func(db database) bool { return db.Quota > 0 && db.Counted()*100/db.Quota >= quotaWarning })
 	if len(full) == 0 {
-		return
+		return nil
 	}
-	m := full[0].Member
-	d.add(Finding{
-		Where: Cluster, Code: QuotaAlmostFull, Needs: Quota, Next: status, Warning: true, Remedy: d.freeQuota(m),
-		What: fmt.Sprintf("the database uses %d%% of its quota (%s of %s); writes that would exceed it are refused", m.Counted()*100/m.Quota, size(m.Counted()), size(m.Quota)) + d.consumer(),
-	})
+	db := full[0]
+	return Findings{{
+		Where: Cluster, Code: QuotaAlmostFull, Needs: Quota, Next: status, Warning: true, Remedy: freeQuota(c, db),
+		What: fmt.Sprintf("the database uses %d%% of its quota (%s of %s); writes that would exceed it are refused",
+			db.Counted()*100/db.Quota, size(db.Counted()), size(db.Quota)) + describeConsumer(c),
+	}}
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"muster/provision/internal/host/planning"
 )
 
 // Action is a kind of step that can harm a cluster.
@@ -47,7 +49,7 @@ const (
 	// TakeRisk goes on in spite of a Risk.
 	TakeRisk
 
-	// The following actions are judged by Observation.Dependents.
+	// The following actions are judged by Evidence.Dependents.
 
 	// Interrupt takes members, and perhaps a machine, away from the kube-apiservers for a while.
 	Interrupt
@@ -90,125 +92,121 @@ type Operation struct {
 }
 
 // Allow returns a *Refusal unless the evidence shows that an operation is safe. Only Salvage goes on
-// with what is unknown: it is the last resort, and Rebuild names each gap before its confirmation.
+// with what is unknown: it is the last resort, and Rebuild names each failed reading before its confirmation.
 // converge.State.Permit lets the operator accept a refusal that has a Harm. Several of those are joined.
-func Allow(op Operation, o Observation) error {
-	d := newDiagnosis(o)
-	o.Dependents = o.Dependents.settled()
+func Allow(op Operation, e Evidence) error {
+	c := newCluster(e)
+	dependents := e.Dependents.settled()
 	switch op.Action {
 	case Restart, Reconfigure:
-		return d.mayInterrupt(op)
+		return mayInterrupt(c, op)
 	case Prune:
-		for _, s := range d.Strangers {
+		for _, s := range c.SilentUnlisted() {
 			if slices.Contains(op.Names, s.Name) {
 				return refuse(InventoryOutdated, s.cause(), s.fix())
 			}
 		}
 	case LeaveOut:
-		return d.mayLeaveOut(op.Names)
+		return mayLeaveOut(c, op.Names)
 	case Heal:
-		for _, g := range d.Gaps {
-			if d.hidesWrites(g) && d.named(g.Where).Unreachable == "" && !slices.Contains(op.Names, g.Where) {
-				return refuse(EvidenceMissing, "no member is replaced without a person while evidence is missing: "+g.String(), status.run())
+		for _, r := range c.failed {
+			if hidesWrites(c, r) && !c.Of(r.Where).Facts.Failed() && !slices.Contains(op.Names, r.Where) {
+				return refuse(EvidenceMissing, "no member is replaced without a person while evidence is missing: "+r.String(), status.run())
 			}
 		}
 	case Salvage:
-		return d.maySalvage()
+		return maySalvage(c)
 	case Reboot:
-		return d.mayReboot(op.Names[0])
+		return mayReboot(c, op.Names[0])
 	case Clear:
-		return d.mayClear(op.Names)
+		return mayClear(c, op.Names)
 	case TakeDown:
-		return d.mayTakeDown(op)
+		return mayTakeDown(c, op)
 	case Disconnect:
-		return d.mayDisconnect()
+		return mayDisconnect(c)
 	case Distrust:
-		return d.mayDistrust(op)
+		return mayDistrust(c, op)
 	case Uninstall:
 		return op.Leavers.mayUninstall()
 	case Erase:
 		return mayErase(op)
 	case Create:
-		return d.mayCreate()
+		return mayCreate(c)
 	case TakeOver:
-		return d.mayTakeOver(op.Snapshot)
+		return mayTakeOver(c, op.Snapshot)
 	case GoBack:
-		return d.mayGoBack(op.Snapshot)
+		return mayGoBack(c, op.Snapshot)
 	case ChangeServer:
-		return joined(append([]error{op.Server.mayChange()}, d.lockedOutOfMetrics(op.Server)...))
+		return joined(append([]error{op.Server.mayChange()}, lockedOutOfMetrics(c, op.Server)...))
 	case DropV2:
 		return op.Server.mayDropV2()
 	case TakeRisk:
 		return mayRisk(op.Risk)
 	case Interrupt:
-		return o.Dependents.mayInterrupt(op)
+		return dependents.mayInterrupt(op)
 	case Remove:
-		return o.Dependents.mayRemove(op)
+		return dependents.mayRemove(op)
 	case Readdress:
-		return o.Dependents.mayTakeForGood(op, "the new address of "+op.Names[0], true)
+		return dependents.mayTakeForGood(op, "the new address of "+op.Names[0], true)
 	case DeleteFiles:
-		return o.Dependents.mayDeleteFiles()
+		return dependents.mayDeleteFiles()
 	case SwitchCA, DropCA:
-		return o.Dependents.mayChangeCA(op)
+		return dependents.mayChangeCA(op)
 	}
 	return nil
 }
 
-// NeededForRestart is the number of other voters that must work while one restarts. A cluster of one or
-// two members pauses at each restart.
-func NeededForRestart(voters int) int { return min(voters/2+1, voters-1) }
-
-func (d *diagnosis) mayInterrupt(op Operation) error {
-	if moved := d.only(func(h host) bool { return h.Settings.DataDir != "" && slices.Contains(op.Names, h.Name) }); len(moved) > 0 {
+func mayInterrupt(c *cluster, op Operation) error {
+	if moved := only(c.hosts, func(h host) bool { return h.OtherDataDir() != "" && slices.Contains(op.Names, h.Name) }); len(moved) > 0 {
 		h := moved[0]
-		return refuse(NoWayBack, "a restart could take "+h.Name+" away from its data in "+h.Settings.DataDir, status.run())
+		return refuse(NoWayBack, "a restart could take "+h.Name+" away from its data in "+h.OtherDataDir(), status.run())
 	}
-	t := d.tally()
+	t := c.tally()
 	affected := func(name string) bool { return slices.Contains(op.Names, name) }
 	risked := slices.DeleteFunc(slices.Concat(t.working, t.unknown), func(name string) bool { return !affected(name) })
-	others, need := len(slices.DeleteFunc(t.working, affected)), d.quorum()
+	others, need := len(slices.DeleteFunc(t.working, affected)), c.quorum()
 	if op.Action == Restart {
-		need = NeededForRestart(len(d.Voters))
+		need = planning.NeededForRestart(len(c.voters))
 	}
-	if len(risked) == 0 || others >= need || d.lacksQuorum() && len(d.serving()) == 0 {
+	if len(risked) == 0 || others >= need || c.lacksQuorum() && !c.Serves() {
 		return nil
 	}
 	cause := fmt.Sprintf("a restart of %s could stop the cluster: %d other members are known to work, and %d are needed", strings.Join(risked, ", "), others, need)
-	if problem := d.named(risked[0]).Member.Problem; problem != "" {
+	if problem := c.named(risked[0]).problem(); problem != "" {
 		cause += "; " + risked[0] + ": " + problem
 	}
 	return refuse(QuorumAtRisk, cause, "run muster status, and the same command again when the members answer; if a member hangs, stop it on its host first")
 }
 
 // mayReboot leaves the quorum to the step that takes the member away, which waits for it.
-func (d *diagnosis) mayReboot(name string) error {
-	found := Of(d.Observation)
-	if f, outdated := found.With(MembersDiffer).First(); outdated && len(d.Outsiders) > 0 { // it hides the findings about the hosts
+func mayReboot(c *cluster, name string) error {
+	found := Of(c.Evidence)
+	if f, outdated := found.With(MembersDiffer).First(); outdated && len(c.HealthyUnlisted()) > 0 { // it hides the findings about the hosts
 		return refuse(InventoryOutdated, f.What, f.Remedy)
 	}
 	if f, fragile := found.Having(NoRestart).About(name); fragile {
 		return refuse(NoWayBack, name+": "+f.What, f.Remedy)
 	}
-	if h := d.named(name); h.damageAtStart() != "" && !h.ends() {
+	if h, ok := c.named(name).withFacts(); ok && h.damageAtStart() != "" && !h.ends() {
 		return refuse(NoWayBack, name+": "+h.data.cause, status.run())
 	}
-	for _, g := range d.Gaps {
-		if g.Where == name && (g.Topic == HostState || g.Topic == UnitSettings || (g.Topic == StartTrial && d.named(name).works())) {
-			return refuse(EvidenceMissing, "it is not known whether the member would start again: "+g.String(), status.run())
+	for _, r := range c.failed {
+		if r.Where == name && (r.is(hostFacts, hostSettings, hostEnvironment) || r.is(memberStart) && c.named(name).works()) {
+			return refuse(EvidenceMissing, "it is not known whether the member would start again: "+r.String(), status.run())
 		}
 	}
 	return nil
 }
 
-func (d *diagnosis) mayClear(names []string) error {
-	if len(d.Gaps) > 0 {
-		return refuse(EvidenceMissing, "it is not known whether the cluster has formed: "+d.Gaps[0].String(), status.run())
+func mayClear(c *cluster, names []string) error {
+	if len(c.failed) > 0 {
+		return refuse(EvidenceMissing, "it is not known whether the cluster has formed: "+c.failed[0].String(), status.run())
 	}
-	if d.Workstation.ClusterID != "" {
+	if c.ledger.ClusterID != "" {
 		return refuse(DataInUse, "this workstation has seen the cluster serve", status.run())
 	}
 	for _, name := range names {
-		data := d.named(name).Data
+		data := c.named(name).Inspected()
 		if data == nil || data.LogLost {
 			return refuse(EvidenceMissing, "it is not known whether "+name+" has had a leader", status.run())
 		}
@@ -219,21 +217,21 @@ func (d *diagnosis) mayClear(names []string) error {
 	return nil
 }
 
-func (d *diagnosis) mayLeaveOut(left []string) error {
-	installed := d.only(func(h host) bool { return h.ClusterID != "" && !slices.Contains(left, h.Name) })
-	if len(installed) == 0 || 2*len(left) >= len(d.hosts) {
+func mayLeaveOut(c *cluster, left []string) error {
+	installed := only(c.examined, func(h examinedHost) bool { return h.ClusterID != "" && !slices.Contains(left, h.Name) })
+	if len(installed) == 0 || 2*len(left) >= len(c.hosts) {
 		return refuse(QuorumAtRisk, "without "+strings.Join(left, ", ")+" no majority of an installed cluster is left", status.run())
 	}
 	return nil
 }
 
-func (d *diagnosis) maySalvage() error {
-	serving := d.only(func(h host) bool { return h.Member.Serves && h.CloneOf == "" })
-	if len(serving) == 0 || len(d.alarmed("CORRUPT")) > 0 {
+func maySalvage(c *cluster) error {
+	serving := only(c.hosts, func(h host) bool { return h.Serves() && !h.Clone.Present() })
+	if len(serving) == 0 || len(c.alarmed("CORRUPT")) > 0 {
 		return nil
 	}
 	fix := "run muster replace HOST for a lost member, or muster restore FILE to return to a backup"
-	if f, found := Of(d.Observation).First(); found && f.Next != (Command{Verb: Recover}) {
+	if f, found := Of(c.Evidence).First(); found && f.Next != (Command{Verb: Recover}) {
 		fix = f.Remedy
 	}
 	return refuse(QuorumExists, serving[0].Name+" serves requests, so the cluster has a quorum", fix)

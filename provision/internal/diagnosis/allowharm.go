@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"muster/pki"
+	"muster/provision/internal/host/planning"
 	"muster/templates/shellword"
 )
 
@@ -35,8 +36,8 @@ type ServerChange struct {
 }
 
 // mayTakeDown judges a command that runs on several hosts at once.
-func (d *diagnosis) mayTakeDown(op Operation) error {
-	members, kubernetes := d.quorumWithout(op), d.kubernetesWithout(op)
+func mayTakeDown(c *cluster, op Operation) error {
+	members, kubernetes := quorumWithout(c, op), kubernetesWithout(c, op)
 	if members == nil || (kubernetes != nil && members.Harm == Pause && kubernetes.Harm == Outage) {
 		members = kubernetes
 	}
@@ -46,39 +47,42 @@ func (d *diagnosis) mayTakeDown(op Operation) error {
 	return inherent(members)
 }
 
-func (d *diagnosis) quorumWithout(op Operation) *Refusal {
-	mayHaveMember := d.only(func(h host) bool { return h.Installed || h.Unreachable != "" || h.Unprivileged })
-	if len(mayHaveMember) == 0 || (d.lacksQuorum() && len(d.serving()) == 0) {
+func quorumWithout(c *cluster, op Operation) *Refusal {
+	mayHaveMember := only(c.hosts, func(h host) bool {
+		examined, ok := h.withFacts()
+		return !ok || examined.Installed || examined.Unprivileged
+	})
+	if len(mayHaveMember) == 0 || (c.lacksQuorum() && !c.Serves()) {
 		return nil
 	}
-	t := d.tally()
+	t := c.tally()
 	stays := func(name string) bool { return !slices.Contains(op.Names, name) }
 	risked := slices.DeleteFunc(slices.Concat(t.working, t.unknown), stays)
 	others := len(slices.DeleteFunc(t.working, func(name string) bool { return !stays(name) }))
-	if len(risked) == 0 || others >= d.quorum() {
+	if len(risked) == 0 || others >= c.quorum() {
 		return nil
 	}
 	slices.Sort(risked)
 	cause := fmt.Sprintf("the command takes down %d of %d members at once (%s), so writes fail until they are back",
-		len(risked), len(d.Voters), strings.Join(risked, ", "))
+		len(risked), len(c.voters), strings.Join(risked, ", "))
 	if len(risked) == 1 {
 		cause = fmt.Sprintf("the command takes down %s, so writes fail until it is back", risked[0])
 	}
 	switch {
-	case NeededForRestart(len(d.Voters)) < d.quorum():
+	case planning.NeededForRestart(len(c.voters)) < c.quorum():
 		return foresee(Pause, QuorumAtRisk, cause, "add members until there are three")
 	case len(risked) == 1:
-		cause += fmt.Sprintf(": %d other members must work, and that is known of %d", d.quorum(), others)
+		cause += fmt.Sprintf(": %d other members must work, and that is known of %d", c.quorum(), others)
 		return foresee(Outage, QuorumAtRisk, cause, status.run()+", and repair the others first")
 	}
 	return foresee(Outage, QuorumAtRisk, cause, op.Instead)
 }
 
-func (d *diagnosis) kubernetesWithout(op Operation) *Refusal {
+func kubernetesWithout(c *cluster, op Operation) *Refusal {
 	var machines []string
 	expected := 0
-	for _, a := range d.APIServers {
-		writes := d.Stores(a)
+	for _, a := range c.apiServers {
+		writes := c.Stores(a)
 		if writes != "" {
 			expected++
 		}
@@ -121,10 +125,10 @@ func (l Leavers) mayUninstall() error {
 
 // mayCreate refuses an empty cluster while a place is unreadable that would show an earlier one,
 // whose clients would take the empty cluster for it.
-func (d *diagnosis) mayCreate() error {
-	unread := d.unreadLedger()
-	if b := d.Backup; b != nil && b.ReadError != "" && d.Workstation.Deleted.IsZero() {
-		unread = "the backup location cannot be read: " + b.ReadError
+func mayCreate(c *cluster) error {
+	unread := unreadLedger(c)
+	if c.Store.Failed() && c.ledger.Deleted.IsZero() {
+		unread = "the backup location cannot be read: " + c.Store.Reason()
 	}
 	if unread == "" {
 		return nil
@@ -133,10 +137,10 @@ func (d *diagnosis) mayCreate() error {
 		"make it readable, and run the same command again; if the cluster is new, run muster apply --new-cluster")
 }
 
-func (d *diagnosis) unreadLedger() string {
-	for _, g := range d.Gaps {
-		if g.Topic == Ledger {
-			return g.String()
+func unreadLedger(c *cluster) string {
+	for _, r := range c.failed {
+		if r.is(stateFile) {
+			return r.String()
 		}
 	}
 	return ""
@@ -160,8 +164,8 @@ func (c ServerChange) mayDropV2() error {
 }
 
 // mayDisconnect judges a restart for the clients that could not connect again.
-func (d *diagnosis) mayDisconnect() error {
-	found := LockedOutByRestart(d.Observation)
+func mayDisconnect(c *cluster) error {
+	found := LockedOutByRestart(c.Evidence)
 	var all []error
 	for _, f := range found {
 		all = append(all, foresee(Outage, ClientLockOut, "a restart locks out a client: "+f.What, "first "+f.Remedy))
@@ -178,16 +182,16 @@ func joined(refusals []error) error {
 }
 
 // mayDistrust judges the next phase of a change of the CA for the clients whose files muster has exported.
-func (d *diagnosis) mayDistrust(op Operation) error {
+func mayDistrust(c *cluster, op Operation) error {
 	var users, names, commands []string
 	var all []error
-	for _, c := range d.Workstation.Copies {
-		name := clientOf(c)
+	for _, exported := range c.exports() {
+		name := clientOf(exported)
 		if name == pki.APIServerName {
 			name = "kube-apiserver"
 		}
-		if c.OldCA && !d.expired(c.End) && !slices.Contains(op.Vouched, name) {
-			users, names, commands = once(users, userOf(c)), once(names, name), once(commands, exportAgain(c).String())
+		if exported.OldCA && !c.expired(exported.End) && !slices.Contains(op.Vouched, name) {
+			users, names, commands = once(users, userOf(exported)), once(names, name), once(commands, exportAgain(exported).String())
 		}
 	}
 	if len(users) > 0 {
@@ -197,9 +201,9 @@ func (d *diagnosis) mayDistrust(op Operation) error {
 			fmt.Sprintf("run %s, give the files to each client, and run the same command again; if you have prepared them in another way, %s",
 				strings.Join(commands, " and "), next.run())))
 	}
-	for _, g := range d.Gaps {
-		if g.Topic == Copies {
-			all = append(all, foresee(Outage, EvidenceMissing, "it is not known whether the next phase would lock out a client: "+g.String(),
+	for _, r := range c.failed {
+		if r.is(exportedCerts) {
+			all = append(all, foresee(Outage, EvidenceMissing, "it is not known whether the next phase would lock out a client: "+r.String(),
 				"make that readable, and run the same command again"))
 		}
 	}

@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"muster/provision/hint"
 )
 
 // fixUnread is for the first machine that cannot be read.
 func (k Dependents) fixUnread() string {
 	m := k.unread()[0]
-	return cmp.Or(m.Servers.Hint, "repair the access to "+m.Name) + "; if that machine is gone, delete it from the inventory; then run the same command again"
+	return cmp.Or(hint.Of(m.Servers.Err()), "repair the access to "+m.Name) + "; if that machine is gone, delete it from the inventory; then run the same command again"
 }
 
 // oneSurvives is the rule of all commands: after the step a kube-apiserver remains that is known to work,
@@ -19,7 +21,7 @@ func (k Dependents) oneSurvives(op Operation) bool {
 	for m, s := range k.servers() {
 		stays := m.Name != op.Machine && !m.Retires
 		reaches := s.Follows || s.CutOff(false) < 0
-		if stays && reaches && s.Health.State == Present && s.Obstacle == "" {
+		if stays && reaches && s.Health.Present() && s.Obstacle == "" {
 			return true
 		}
 	}
@@ -30,18 +32,18 @@ func (k Dependents) oneSurvives(op Operation) bool {
 func (k Dependents) fates(op Operation) string {
 	var texts []string
 	for _, m := range k.Machines {
-		if !m.Servers.known() {
-			texts = append(texts, fmt.Sprintf("%s cannot be read (%s)", m.Name, m.Servers.Error))
-		} else if len(m.Servers.Value) == 0 {
+		if !m.Servers.Known() {
+			texts = append(texts, fmt.Sprintf("%s cannot be read (%s)", m.Name, m.Servers.Reason()))
+		} else if len(m.found()) == 0 {
 			texts = append(texts, "no kube-apiserver was found on "+m.Name)
 		}
-		for _, s := range m.Servers.Value {
+		for _, s := range m.found() {
 			fate := "reaches no other member"
 			switch {
 			case m.Name == op.Machine || m.Retires:
 				fate = "goes away with its host"
-			case s.Health.State != Present:
-				fate = "is not ready (" + s.Health.Error + ")"
+			case !s.Health.Present():
+				fate = "is not ready (" + s.Health.Reason() + ")"
 			case s.Obstacle != "":
 				fate = "could not connect again (" + s.Obstacle + ")"
 			}
@@ -55,7 +57,7 @@ func (k Dependents) mayInterrupt(op Operation) error {
 	reboots, survives := op.Machine != "", k.oneSurvives(op)
 	for _, m := range k.unread() {
 		if m.Name == op.Machine {
-			return refuse(APIServerUnknown, "it is not known whether a kube-apiserver runs on "+m.Name+": "+m.Servers.Error, status.run())
+			return refuse(APIServerUnknown, "it is not known whether a kube-apiserver runs on "+m.Name+": "+m.Servers.Reason(), status.run())
 		}
 	}
 	oneMayWork, fix := len(k.unread()) > 0, "start or repair another kube-apiserver first (muster status shows them)"
@@ -66,16 +68,16 @@ func (k Dependents) mayInterrupt(op Operation) error {
 		case s.mayWork() && s.Obstacle != "" && (reboots || !survives):
 			return refuse(APIServerLockOut, "the kube-apiserver on "+m.Name+" could not connect to a member again after a restart: "+s.Obstacle,
 				"run muster status, and follow its fix first")
-		case reboots && elsewhere && s.Health.State == Failed:
-			return refuse(APIServerUnknown, "the kube-apiserver on "+m.Name+" is not ready: "+s.Health.Error, "repair it first; muster status shows its state")
+		case reboots && elsewhere && s.Health.Failed():
+			return refuse(APIServerUnknown, "the kube-apiserver on "+m.Name+" is not ready: "+s.Health.Reason(), "repair it first; muster status shows its state")
 		case elsewhere && at >= 0 && !k.Stacked:
 			fix = s.Lists[at].Fix
 		}
 	}
 	// A kube-apiserver that muster cannot find shows only by its lease.
-	mayHideOne := slices.ContainsFunc(k.Machines, func(m KubeMachine) bool { return m.Name == op.Machine && len(m.Servers.Value) == 0 })
+	mayHideOne := slices.ContainsFunc(k.Machines, func(m KubeMachine) bool { return m.Name == op.Machine && len(m.found()) == 0 })
 	atStake := oneMayWork || (mayHideOne && k.mayHaveLeases())
-	if k.Store.Value.silent() && k.Store.Value.HasIdentities { // Kubernetes is down already, and the step may be its repair
+	if k.Store.Is(func(u StoreUse) bool { return u.silent() && u.HasIdentities }) { // Kubernetes is down already, and the step may be its repair
 		atStake = false
 	}
 	if survives || !atStake || op.StorePauses {
@@ -92,7 +94,7 @@ func (k Dependents) mayInterrupt(op Operation) error {
 func (k Dependents) hasNoOther(op Operation) bool {
 	for _, m := range k.Machines {
 		goes := m.Name == op.Machine || (k.Stacked && slices.Contains(op.Names, m.Name))
-		if !goes && (m.Listed || !m.Servers.known() || len(m.Servers.Value) > 0) {
+		if !goes && (m.Listed || !m.Servers.Known() || len(m.found()) > 0) {
 			return false
 		}
 	}
@@ -101,7 +103,7 @@ func (k Dependents) hasNoOther(op Operation) bool {
 
 // mayMove reports whether all members may be leaving that the cluster had before. Only the ledger can rule that out.
 func (k Dependents) mayMove() bool {
-	return k.Ledger.State == Failed || (k.Ledger.State == Present && k.Ledger.Value.Listed == 0)
+	return k.Ledger.Failed() || k.Ledger.Is(func(r Remembered) bool { return r.Listed == 0 })
 }
 
 // mayTakeForGood refuses to leave any kube-apiserver without a member, because it would not recover by itself.
@@ -126,7 +128,7 @@ func (k Dependents) mayRemove(op Operation) error {
 	step, moves := "the removal of "+strings.Join(op.Names, ", "), k.mayMove()
 	if unread := k.unread(); moves && len(unread) > 0 {
 		return refuse(APIServerUnknown, fmt.Sprintf("the former members stay, because it is not known which of them the kube-apiserver on %s uses: %s",
-			unread[0].Name, unread[0].Servers.Error), k.fixUnread())
+			unread[0].Name, unread[0].Servers.Reason()), k.fixUnread())
 	}
 	if err := k.mayTakeForGood(op, step, moves); err != nil {
 		return err
@@ -136,8 +138,9 @@ func (k Dependents) mayRemove(op Operation) error {
 	if !allMayGo || k.Partial || k.oneSurvives(op) || !k.mayHaveLeases() {
 		return nil
 	}
-	if !k.Store.known() {
-		return refuse(EvidenceMissing, step+" could stop Kubernetes: it is not known whether a kube-apiserver uses the cluster: "+k.Store.Error, status.run())
+	use, known := k.Store.Get()
+	if !known {
+		return refuse(EvidenceMissing, step+" could stop Kubernetes: it is not known whether a kube-apiserver uses the cluster: "+k.Store.Reason(), status.run())
 	}
 	for m := range k.servers() {
 		if !m.Retires {
@@ -153,5 +156,5 @@ func (k Dependents) mayRemove(op Operation) error {
 			"give the kube-apiservers the new members, and only then delete the former ones"
 	}
 	return refuse(LastAPIServer, fmt.Sprintf("%s could stop Kubernetes: it has a kube-apiserver at %s, and none on a machine that stays in the inventory",
-		step, strings.Join(k.Store.Value.Leases, ", ")), fix)
+		step, strings.Join(use.Leases, ", ")), fix)
 }

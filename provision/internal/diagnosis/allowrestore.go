@@ -19,8 +19,8 @@ type Restored struct {
 
 // mayTakeOver judges a restore on other hosts than those of a cluster that muster does not see. From there a
 // cluster that is lost looks like one behind a firewall.
-func (d *diagnosis) mayTakeOver(snapshot Restored) error {
-	sign := d.signOfOriginal(snapshot)
+func mayTakeOver(c *cluster, snapshot Restored) error {
+	sign := signOfOriginal(c, snapshot)
 	if sign == "" {
 		return nil
 	}
@@ -29,22 +29,22 @@ func (d *diagnosis) mayTakeOver(snapshot Restored) error {
 	return inherent(foresee(Loss, OriginalUnknown, cause, "for a drill or for staging, pass --copy, which leaves the original alone"))
 }
 
-func (d *diagnosis) signOfOriginal(snapshot Restored) string {
-	if d.Workstation.ClusterID != "" {
+func signOfOriginal(c *cluster, snapshot Restored) string {
+	if c.ledger.ClusterID != "" {
 		return "it has served before"
 	}
-	if unread := d.unreadLedger(); unread != "" {
+	if unread := unreadLedger(c); unread != "" {
 		return unread
 	}
-	if b := d.Backup; b != nil {
-		if len(d.mayGoOn(d.location().Ends()).Entries) > 0 {
+	if c.backup != nil {
+		if len(mayGoOn(c, backupLocation(c).Ends()).Entries) > 0 {
 			return "it has written to the backup location"
 		}
-		if b.ReadError != "" && d.Workstation.Deleted.IsZero() {
+		if c.Store.Failed() && c.ledger.Deleted.IsZero() {
 			return "its backup location cannot be read"
 		}
 	}
-	if snapshot.Namesake && d.Workstation.Deleted.IsZero() {
+	if snapshot.Namesake && c.ledger.Deleted.IsZero() {
 		return "the snapshot may be of that cluster"
 	}
 	return ""
@@ -52,21 +52,21 @@ func (d *diagnosis) signOfOriginal(snapshot Restored) string {
 
 // mayGoBack judges the sources that a restore or a recovery passes over. The writes that no source has are lost
 // already, and giving up those of a serving cluster is what a restore is for.
-func (d *diagnosis) mayGoBack(snapshot Restored) error {
-	decision := Rebuild(d.Observation, Request{Snapshot: &snapshot.At})
+func mayGoBack(c *cluster, snapshot Restored) error {
+	decision := decide(c, Request{Snapshot: &snapshot.At})
 	if snapshot.Decision != nil {
 		decision = *snapshot.Decision
 	}
 	var all []error
 	for _, other := range decision.Losses {
 		isBest := slices.ContainsFunc(decision.Best, func(best Source) bool { return best.Name == other.Name })
-		isGivenUp := other.Holds.Cluster != snapshot.At.Cluster && (other.unproven || d.replaced(other.Holds.Cluster))
+		isGivenUp := other.Holds.Cluster != snapshot.At.Cluster && (other.unproven || c.replaced(other.Holds.Cluster))
 		if isBest && !isGivenUp && !other.Serves {
 			all = append(all, foresee(Loss, NewerData, other.Loss(), decision.Command(other).run()+" to keep them"))
 		}
 	}
 	hasEveryWrite := snapshot.Decision != nil && decision.Complete
-	if unknown := d.unreadSources(); len(unknown) > 0 && !hasEveryWrite && len(d.serving()) == 0 && d.Workstation.Deleted.IsZero() {
+	if unknown := unreadSources(c); len(unknown) > 0 && !hasEveryWrite && !c.Serves() && c.ledger.Deleted.IsZero() {
 		cause := fmt.Sprintf("it is not known whether there are writes after revision %d: %s", snapshot.At.Revision,
 			strings.Join(unknown, ", and "))
 		all = append(all, foresee(Loss, EvidenceMissing, cause, "make that readable, and "+status.run()+", which names the newest source"))
@@ -74,17 +74,14 @@ func (d *diagnosis) mayGoBack(snapshot Restored) error {
 	return joined(all)
 }
 
-func (d *diagnosis) unreadSources() (unknown []string) {
-	for _, g := range d.Gaps {
-		if d.hidesWrites(g) && g.Topic != Store {
-			unknown = append(unknown, g.String())
+func unreadSources(c *cluster) (unknown []string) {
+	for _, r := range c.failed {
+		if hidesWrites(c, r) && !r.is(backupStore) {
+			unknown = append(unknown, r.String())
 		}
 	}
-	if b := d.Backup; b != nil && b.ReadError != "" {
-		return append(unknown, "the backup location cannot be read: "+b.ReadError)
-	}
-	if i := slices.IndexFunc(d.Gaps, func(g Gap) bool { return g.Topic == Store }); i >= 0 {
-		return append(unknown, d.Gaps[i].String())
+	if c.Store.Failed() {
+		return append(unknown, "the backup location cannot be read: "+c.Store.Reason())
 	}
 	return unknown
 }

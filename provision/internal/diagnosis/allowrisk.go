@@ -34,11 +34,11 @@ func mayRisk(r Risk) error {
 }
 
 // lockedOutOfMetrics judges a change of the server for Prometheus. Its certificate is only for musterd, which keeps it from the data.
-func (d *diagnosis) lockedOutOfMetrics(c ServerChange) []error {
-	toEtcd := strings.HasPrefix(c.To, "etcd") && !strings.HasPrefix(c.From, "etcd")
-	for _, exported := range d.Workstation.Copies {
-		if toEtcd && nameIn(exported) == pki.MonitoringUser && !d.expired(exported.End) {
-			return []error{foresee(Outage, MetricsLockOut, c.To+" refuses the certificate of Prometheus, so the alerts get no metrics",
+func lockedOutOfMetrics(c *cluster, change ServerChange) []error {
+	toEtcd := strings.HasPrefix(change.To, "etcd") && !strings.HasPrefix(change.From, "etcd")
+	for _, exported := range c.exports() {
+		if toEtcd && nameIn(exported) == pki.MonitoringUser && !c.expired(exported.End) {
+			return []error{foresee(Outage, MetricsLockOut, change.To+" refuses the certificate of Prometheus, so the alerts get no metrics",
 				"set server.metricsAddress, then "+exportAgain(exported).run()+", and give Prometheus those files")}
 		}
 	}

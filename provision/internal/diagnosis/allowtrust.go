@@ -11,14 +11,14 @@ import (
 func (k Dependents) mayDeleteFiles() error {
 	const fix = "delete them by hand if no kube-apiserver needs them"
 	if unread := k.unread(); len(unread) > 0 {
-		return refuse(APIServerUnknown, "it is not known which members it uses: "+unread[0].Servers.Error, fix)
+		return refuse(APIServerUnknown, "it is not known which members it uses: "+unread[0].Servers.Reason(), fix)
 	}
 	runs := false
 	for _, s := range k.servers() {
 		runs = runs || s.Runs
 		for _, l := range s.Lists {
 			for _, e := range l.Endpoints {
-				if !e.Goes && !e.Balancer.Value.OnlyGoing {
+				if !e.Goes && !e.Balancer.Is(func(b Balancer) bool { return b.OnlyGoing }) {
 					return refuse(FilesInUse, "it uses "+e.Address+", which is no member of this inventory", fix)
 				}
 			}
@@ -29,10 +29,10 @@ func (k Dependents) mayDeleteFiles() error {
 		return nil
 	case k.Copy:
 		return refuse(FilesInUse, "this cluster is a copy, and they may be those of the original", fix)
-	case k.Former || k.Ledger.Value.Unlisted > 0:
+	case k.Former || k.Ledger.Is(func(r Remembered) bool { return r.Unlisted > 0 }):
 		return refuse(FilesInUse, "the cluster has members that this inventory lacks", fix)
-	case k.Ledger.State != Present:
-		return refuse(EvidenceMissing, "it is not known whether the cluster has other members: "+k.Ledger.Error, fix)
+	case !k.Ledger.Present():
+		return refuse(EvidenceMissing, "it is not known whether the cluster has other members: "+k.Ledger.Reason(), fix)
 	}
 	return nil
 }
@@ -52,7 +52,7 @@ func (k Dependents) mayChangeCA(op Operation) error {
 				fault.Hint+"; then run muster certs rotate-ca to continue")
 		}
 	}
-	mayBeUsed := !k.Store.known() || k.Store.Value.HasObjects
+	mayBeUsed := !k.Store.Known() || k.Store.Is(func(u StoreUse) bool { return u.HasObjects })
 	var machines, causes []string
 	for _, m := range k.Machines {
 		expected := m.Listed || (k.Stacked && !foundOne && !k.Copy)
@@ -73,17 +73,18 @@ func (k Dependents) mayChangeCA(op Operation) error {
 
 // doubt says why it is unknown whether a kube-apiserver of the machine survives a change of the CA, or returns "".
 func (m KubeMachine) doubt(action Action, expected bool) string {
+	unmanaged, searched := m.Unmanaged.Get()
 	switch {
-	case !m.Servers.known():
-		return m.Servers.Error
-	case len(m.Servers.Value) > 0:
+	case !m.Servers.Known():
+		return m.Servers.Reason()
+	case len(m.found()) > 0:
 		return ""
-	case m.Unmanaged.State == Failed:
-		return m.Unmanaged.Error
-	case len(m.Unmanaged.Value) == 0 && expected:
+	case m.Unmanaged.Failed():
+		return m.Unmanaged.Reason()
+	case (!searched || len(unmanaged) == 0) && expected:
 		return "muster has found no kube-apiserver there, and cannot restart one that it does not see"
 	}
-	for _, p := range m.Unmanaged.Value {
+	for _, p := range unmanaged {
 		if !p.Delivered {
 			return "process " + p.PID + " has certificate files of its own, and muster cannot restart it or read them"
 		}

@@ -64,69 +64,73 @@ type APIServer struct {
 }
 
 // OfAPIServerCertificates returns the findings of Of about the certificates of kube-apiservers.
-func OfAPIServerCertificates(o Observation) Findings {
-	d := newDiagnosis(o)
-	for _, a := range o.APIServers {
-		if f, found := d.apiServerFiles(a); found {
-			d.add(f)
+func OfAPIServerCertificates(e Evidence) (found Findings) {
+	c := newCluster(e)
+	for _, r := range c.failedReads(kubeAPIServer) {
+		found = append(found, Finding{Where: r.Where, Code: NotRead, What: r.cause()})
+	}
+	for _, a := range c.apiServers {
+		if f, isWrong := apiServerFiles(c, a); isWrong {
+			found = append(found, f)
 		}
 	}
-	d.expiring()
-	d.servingCertificates()
-	return d.found
+	return slices.Concat(found, expiringCertificates(c), servingCertificates(c))
 }
 
-// apiServers gives each kube-apiserver one finding at most. While the members have a problem, it reports only
-// what that does not explain, and the kube-apiservers that cannot store.
-func (d *diagnosis) apiServers() {
-	d.askedAPIServers = true
-	if len(d.serving()) == 0 {
-		return
+// brokenAPIServers gives each kube-apiserver one finding at most. It is for members without a problem.
+func brokenAPIServers(c *cluster) Findings { return judgeAPIServers(c, false) }
+
+// apiServersBesideProblem reports only what a problem of the members does not explain, and the kube-apiservers that cannot store.
+func apiServersBesideProblem(c *cluster) Findings { return judgeAPIServers(c, true) }
+
+func judgeAPIServers(c *cluster, membersHaveProblem bool) (found Findings) {
+	if !c.Serves() {
+		return nil
 	}
-	_, explained := d.found.First()
-	for _, a := range d.APIServers {
-		rules := []func(APIServer) (Finding, bool){d.lostEncryptionKey, d.apiServerFiles}
+	for _, a := range c.apiServers {
+		checks := []func(*cluster, APIServer) (Finding, bool){lostEncryptionKey, apiServerFiles}
 		switch {
-		case !d.isExpected(a):
-			rules = append(rules, d.apiServerNotFound)
-		case a.NoStore && a.Delivered && d.has(AuthDenied): // that finding names it
-		case explained:
-			rules = append(rules, d.noConnection, d.apiServerHealth, nextStart)
+		case !c.isExpected(a):
+			checks = append(checks, apiServerNotFound)
+		case a.NoStore && a.Delivered && deniesMuster(c): // that finding names it
+		case membersHaveProblem:
+			checks = append(checks, noConnection, apiServerHealth, nextStart)
 		case a.down() && !a.NoStore:
-			rules = append(rules, d.noConnection, d.apiServerHealth)
+			checks = append(checks, noConnection, apiServerHealth)
 		default:
-			rules = append(rules, d.noConnection, d.apiServerEndpoints, d.apiServerHealth, d.someConnections, nextStart)
+			checks = append(checks, noConnection, apiServerEndpoints, apiServerHealth, someConnections, nextStart)
 		}
-		for _, rule := range rules {
-			if f, found := rule(a); found {
-				d.add(d.weighed(a, f, explained))
+		for _, check := range checks {
+			if f, fails := check(c, a); fails {
+				found = append(found, weighed(c, a, f, membersHaveProblem))
 				break
 			}
 		}
 	}
+	return found
 }
 
 // weighed makes a problem of the finding about a kube-apiserver if that takes Kubernetes down.
-func (d *diagnosis) weighed(a APIServer, f Finding, explained bool) Finding {
-	if a.NoStore && !explained {
+func weighed(c *cluster, a APIServer, f Finding, membersHaveProblem bool) Finding {
+	if a.NoStore && !membersHaveProblem {
 		f.Code, f.Warning = APIServerLockedOut, false
 	}
-	oneIsSteady := slices.ContainsFunc(d.APIServers, func(other APIServer) bool {
-		return d.isExpected(other) && d.Stores(other) != WritesFail && !other.Run.keepsCrashing()
+	oneIsSteady := slices.ContainsFunc(c.apiServers, func(other APIServer) bool {
+		return c.isExpected(other) && c.Stores(other) != WritesFail && !other.Run.keepsCrashing()
 	})
-	if d.kubernetes() == WritesFail || (a.Run.keepsCrashing() && !oneIsSteady && !d.Partial) {
+	if kubernetesWrites(c) == WritesFail || (a.Run.keepsCrashing() && !oneIsSteady && !c.Setup.Partial) {
 		f.Warning = false
 	}
 	return f
 }
 
-func (d *diagnosis) apiServerFiles(a APIServer) (Finding, bool) {
+func apiServerFiles(c *cluster, a APIServer) (Finding, bool) {
 	f := Finding{Where: a.Machine, Code: APIServerLockedOut, Next: Command{Verb: RenewCerts}}
 	switch {
-	case d.expired(a.Client.End):
+	case c.expired(a.Client.End):
 		f.What = fmt.Sprintf("the kube-apiserver's certificate %s expired on %s", a.Client.File, a.Client.End.Format(time.DateOnly))
-		return d.newFiles(a, f), true
-	case d.expired(a.ServesUntil):
+		return newFiles(c, a, f), true
+	case c.expired(a.ServesUntil):
 		return a.renewal(Finding{
 			Where: a.Machine, Code: APIServerNotReady, Warning: true,
 			What: fmt.Sprintf("clients refuse the kube-apiserver: its certificate %s expired on %s",
@@ -134,13 +138,13 @@ func (d *diagnosis) apiServerFiles(a APIServer) (Finding, bool) {
 		}), true
 	case a.Missing != "":
 		f.What, f.Next = "the kube-apiserver's "+a.Missing+" is missing, so it cannot connect to a member again", apply
-		if f = d.newFiles(a, f); a.Delivered && a.Pod { // a pod keeps a mounted directory that was deleted
+		if f = newFiles(c, a, f); a.Delivered && a.Pod { // a pod keeps a mounted directory that was deleted
 			f.Remedy += "; if the machine has that file already, restart the kube-apiserver"
 		}
 		return f, true
 	case a.Distrusts && !a.Ready:
 		f.What, f.Next = "the kube-apiserver's "+a.CAFile+" lacks the CA of the members", apply
-		return d.newFiles(a, f), true
+		return newFiles(c, a, f), true
 	case !a.Stale:
 		return f, false
 	}
@@ -152,7 +156,7 @@ func (d *diagnosis) apiServerFiles(a APIServer) (Finding, bool) {
 }
 
 // newFiles completes a finding about the certificate files of a kube-apiserver.
-func (d *diagnosis) newFiles(a APIServer, f Finding) Finding {
+func newFiles(c *cluster, a APIServer, f Finding) Finding {
 	switch {
 	case !a.Delivered:
 		f.Needs, f.Next = PKI, status
@@ -160,14 +164,14 @@ func (d *diagnosis) newFiles(a APIServer, f Finding) Finding {
 	case f.Next == apply:
 		f.Remedy = apply.run()
 	default:
-		return d.signed(f)
+		return signed(c, f)
 	}
 	return f
 }
 
-func (d *diagnosis) apiServerEndpoints(a APIServer) (Finding, bool) {
+func apiServerEndpoints(c *cluster, a APIServer) (Finding, bool) {
 	var faults []string
-	if lacking := d.only(func(h host) bool { return !slices.Contains(a.Members, h.Name) }); len(lacking) > 0 {
+	if lacking := only(c.hosts, func(h host) bool { return !slices.Contains(a.Members, h.Name) }); len(lacking) > 0 {
 		faults = append(faults, "lacks "+names(lacking, ", "))
 	}
 	if len(a.Others) > 0 {
@@ -186,7 +190,7 @@ func (d *diagnosis) apiServerEndpoints(a APIServer) (Finding, bool) {
 	return f, a.Instruction != ""
 }
 
-func (d *diagnosis) apiServerHealth(a APIServer) (Finding, bool) {
+func apiServerHealth(c *cluster, a APIServer) (Finding, bool) {
 	f := Finding{Where: a.Machine, Code: APIServerNotReady, Warning: true, Needs: Inspection, Next: status, Remedy: "read its log on that machine"}
 	switch {
 	case a.NoStore:
@@ -206,17 +210,17 @@ func (d *diagnosis) apiServerHealth(a APIServer) (Finding, bool) {
 	case a.Fails:
 		f.What = "the kube-apiserver is not ready: " + a.NotReady
 		f.Remedy = "if it has just started, wait a minute; otherwise " + f.Remedy
-	case a.NotReady != "" && d.Stores(a) == WritesFail:
+	case a.NotReady != "" && c.Stores(a) == WritesFail:
 		f.What = "the kube-apiserver runs, but " + noLease + ", and its health check fails: " + a.NotReady
 		if a.Restart != "" {
 			f.Needs, f.Next = "", Command{Exec, a.Machine + " -- " + a.Restart}
 			f.Remedy = f.Next.run() + " to restart it; if it hangs again, " + f.Remedy
 		}
-	case d.Stores(a) == WritesFail:
+	case c.Stores(a) == WritesFail:
 		f.What = "the kube-apiserver runs, but " + noLease + ", and muster does not know why"
 	case a.Run.keepsCrashing():
 		f.What = "the kube-apiserver keeps crashing"
-	case a.NotReady != "" && d.Stores(a) == WritesWork:
+	case a.NotReady != "" && c.Stores(a) == WritesWork:
 		f.What = "the kube-apiserver can write, but its health check fails: " + a.NotReady
 	case a.NotReady != "":
 		f.What = "it is not known whether the kube-apiserver can use the members: " + a.NotReady
@@ -245,7 +249,7 @@ func (d *diagnosis) apiServerHealth(a APIServer) (Finding, bool) {
 var undecryptable = regexp.MustCompile(`unable to transform|failed to decrypt|no matching (key|prefix)`)
 
 // nextStart warns of a kube-apiserver that works only because it started before a change.
-func nextStart(a APIServer) (Finding, bool) {
+func nextStart(_ *cluster, a APIServer) (Finding, bool) {
 	f := Finding{Where: a.Machine, Code: APIServerOutdated, Warning: true, Needs: Inspection, Next: status}
 	switch {
 	case len(a.Obstacles) > 0:

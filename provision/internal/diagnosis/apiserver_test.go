@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestCertificatesAndAPIServers(t *testing.T) {
@@ -11,14 +12,14 @@ func TestCertificatesAndAPIServers(t *testing.T) {
 		return Certificate{"a.crt", now.AddDate(0, 0, days-365), now.AddDate(0, 0, days)}
 	}
 	leaves := func(days int) accident {
-		return on("abc", func(h *Host) { h.CertificatesBegin, h.CertificatesExpire = left(days).Begin, left(days).End })
+		return on("abc", func(h *machine) { h.CertificatesBegin, h.CertificatesExpire = left(days).Begin, left(days).End })
 	}
 	server := func(a APIServer) accident {
 		a.Machine = "a"
-		return func(o *Observation) { o.APIServers = []APIServer{a} }
+		return runs(a)
 	}
-	noKey := func(o *Observation) { o.Workstation.CanSign = false }
-	unscheduled := func(o *Observation) { o.Workstation.NoSchedule = true }
+	noKey := func(o *scenario) { o.dir.CanSign = false }
+	unscheduled := func(o *scenario) { o.ledger.RenewalRun = time.Time{} }
 	serves := func(days int) accident {
 		return server(APIServer{ServesFrom: left(days).Begin, ServesUntil: left(days).End})
 	}
@@ -31,9 +32,9 @@ func TestCertificatesAndAPIServers(t *testing.T) {
 	}{
 		"31 days":         {"", []accident{leaves(31)}},
 		"29 days":         {"warning certificates-expire: certs renew", []accident{leaves(29), server(APIServer{Client: left(29), Delivered: true})}},
-		"the CA":          {"warning certificates-expire: certs rotate-ca", []accident{leaves(9), func(o *Observation) { o.Workstation.Signer = left(9) }}},
+		"the CA":          {"warning certificates-expire: certs rotate-ca", []accident{leaves(9), func(o *scenario) { o.dir.Signer = left(9) }}},
 		"no key":          {"warning ca-key-missing: ", []accident{noKey}},
-		"key in a safe":   {"", []accident{noKey, func(o *Observation) { o.Workstation.KeyElsewhere = true }}},
+		"key in a safe":   {"", []accident{noKey, func(o *scenario) { o.Setup.KeyElsewhere = true }}},
 		"kubeadm upgrade": {"warning no-renewal: certs renew", []accident{leaves(150), serves(365), unscheduled}},
 		"with a schedule": {"", []accident{leaves(150), serves(365)}},
 		"fresh cluster":   {"", []accident{leaves(350), serves(365), unscheduled}},
@@ -61,7 +62,7 @@ func TestCertificatesAndAPIServers(t *testing.T) {
 			happen(&o)
 		}
 		var got []string
-		for _, f := range Of(o) {
+		for _, f := range Of(o.evidence()) {
 			got = append(got, fmt.Sprintf("%s %s: %s", map[bool]string{true: "warning", false: "problem"}[f.Warning], f.Code, f.Next.Verb))
 		}
 		if strings.Join(got, ", ") != c.want {

@@ -20,23 +20,32 @@ const (
 // LateAfter returns for how long a continuous backup with an interval may lack writes.
 func LateAfter(every time.Duration) time.Duration { return min(lateBackup*every, 2*every+lateMargin) }
 
-func (d *diagnosis) backups() {
-	for _, h := range d.only(func(h host) bool { return h.SnapshotLog != "" }) {
-		next := onHost(h, h.SnapshotLog)
-		again := onHost(h, "systemctl restart "+strings.TrimPrefix(h.SnapshotLog, "journalctl -u "))
-		fix := next.run() + "; when the cause is corrected, " + again.run()
-		d.add(Finding{Where: h.Name, Code: BackupBroken, What: "the last scheduled snapshot failed", Remedy: fix, Needs: Inspection, Next: next})
+func failedSnapshots(c *cluster) (found Findings) {
+	for _, h := range c.hosts {
+		showLog, hasFailed := h.SnapshotLog.Get()
+		if !hasFailed {
+			continue
+		}
+		next := onHost(h.Name, showLog)
+		again := onHost(h.Name, "systemctl restart "+strings.TrimPrefix(showLog, "journalctl -u "))
+		found = append(found, Finding{
+			Where: h.Name, Code: BackupBroken, What: "the last scheduled snapshot failed", Needs: Inspection, Next: next,
+			Remedy: next.run() + "; when the cause is corrected, " + again.run(),
+		})
 	}
-	b := d.Backup
-	if b == nil || d.SparedPlace != "" || len(d.serving()) == 0 { // only a leader writes it
-		return
+	return found
+}
+
+func brokenBackups(c *cluster) (found Findings) {
+	b := c.backup
+	if b == nil || c.Setup.ReadOnlyLocation || !c.Serves() { // only a leader writes it
+		return nil
 	}
-	if b.Periodic {
-		d.sentSnapshots(b)
-		return
+	if b.SnapshotOnly {
+		return sentSnapshots(c, b)
 	}
 	add := func(what, remedy string, warning bool) {
-		d.add(Finding{Where: Cluster, Code: BackupBroken, What: "the continuous backup " + what, Warning: warning, Needs: BackupStore, Next: Command{Verb: Logs}, Remedy: remedy})
+		found = append(found, Finding{Where: Cluster, Code: BackupBroken, What: "the continuous backup " + what, Warning: warning, Needs: BackupStore, Next: Command{Verb: Logs}, Remedy: remedy})
 	}
 	broken := func(what string, warning bool) {
 		add(what, "check the backup location; muster logs has the reason", warning)
@@ -47,13 +56,13 @@ func (d *diagnosis) backups() {
 		} else {
 			add(what+": "+b.Error, cmp.Or(b.Hint, "check the backup location; muster doctor tests it from each host"), warning)
 		}
-		d.found[len(d.found)-1].Late = !warning
+		found[len(found)-1].Late = !warning
 	}
-	late := func(since time.Time) bool { return d.Now.Sub(since) > LateAfter(b.Every) }
+	late := func(since time.Time) bool { return c.Now.Sub(since) > LateAfter(b.Every) }
 	switch {
-	case d.found.WritesApart(): // that is the cause, and members before 0.10.0 advise to create the directory
+	case backupDirs(c).WritesApart(): // that is the cause, and members before 0.10.0 advise to create the directory
 	case b.LeaderUnread:
-		d.add(Finding{
+		found = append(found, Finding{
 			Where: Cluster, Code: NotRead, Needs: Inspection, Next: status,
 			What:   "it is not known whether the continuous backup works: the metrics of the leader cannot be read",
 			Remedy: "check the metrics port of the leader, and " + status.run(),
@@ -70,12 +79,12 @@ func (d *diagnosis) backups() {
 		broken("cannot be restored", false)
 	case b.CheckSkipped != "":
 		add("was not verified by "+b.CheckSkipped, "correct that, and the member tries again; muster backup verify checks it from here", true)
-	case b.neverVerified(d.Now):
+	case b.neverVerified(c.Now):
 		add("has never been verified", "muster logs has the reason, such as too little free disk space; muster backup verify checks it from here", true)
-	case !b.Verified.IsZero() && d.Now.Sub(b.Verified) > unverified:
+	case !b.Verified.IsZero() && c.Now.Sub(b.Verified) > unverified:
 		broken("was last verified "+b.Verified.Format(time.DateOnly), true)
 	}
-	if !b.Damaged && d.Now.Sub(b.ObjectLost) < lossShown {
+	if !b.Damaged && c.Now.Sub(b.ObjectLost) < lossShown {
 		broken("lost an object at "+b.ObjectLost.Format(time.RFC3339)+", and has a new snapshot", true)
 	}
 	if b.SnapshotFailed {
@@ -84,6 +93,7 @@ func (d *diagnosis) backups() {
 	if b.PruneFailed {
 		broken("keeps old objects, because the backup location refuses to delete them", true)
 	}
+	return found
 }
 
 // neverVerified gives the members an hour for the first verification, or longer with long intervals.

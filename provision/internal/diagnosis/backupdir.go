@@ -21,12 +21,15 @@ func (a BackupDir) isSame(b BackupDir) bool {
 
 // sharingHosts splits the hosts that were read into those with the shared directory, and the others. That
 // directory is the one on a file server, or else the one that most hosts see. Without any object, both are empty.
-func (d *diagnosis) sharingHosts() (sharing, apart []host) {
-	read := d.only(func(h host) bool { return h.BackupDir.State == Present })
+func sharingHosts(c *cluster) (sharing, apart []host) {
+	read := only(c.hosts, func(h host) bool { return h.BackupDir.Present() })
 	best := 0
-	for _, h := range read {
-		dir := h.BackupDir.Value
-		same := slices.DeleteFunc(slices.Clone(read), func(other host) bool { return !dir.isSame(other.BackupDir.Value) })
+	for _, h := range c.hosts {
+		dir, ok := h.BackupDir.Get()
+		if !ok {
+			continue
+		}
+		same := only(read, func(other host) bool { return other.BackupDir.Is(dir.isSame) })
 		rank := len(same)
 		if dir.Network && rank > 0 {
 			rank += len(read)
@@ -47,22 +50,26 @@ func (d *diagnosis) sharingHosts() (sharing, apart []host) {
 }
 
 // backupDirs names each host on which a leader would write a backup that is lost with that host.
-func (d *diagnosis) backupDirs() {
-	sharing, apart := d.sharingHosts()
+func backupDirs(c *cluster) (found Findings) {
+	if c.backup == nil {
+		return nil
+	}
+	sharing, apart := sharingHosts(c)
 	for _, h := range apart {
-		dir, restart := d.Backup.To, onHost(h, h.Restart)
-		f := Finding{Where: h.Name, Code: BackupNotShared, Warning: h.Name != d.Backup.Writer, Needs: BackupStore, Next: status}
+		dir := c.Setup.BackupTo
+		f := Finding{Where: h.Name, Code: BackupNotShared, Warning: h.Name != c.backup.Writer, Needs: BackupStore, Next: status}
 		f.What = fmt.Sprintf("this host does not share %s with the others", dir)
 		f.Remedy = fmt.Sprintf("mount one network file system at %s on all hosts, or set backup.to to s3://BUCKET/PREFIX", dir)
 		if len(sharing) > 0 {
 			f.Remedy = fmt.Sprintf("mount the file system that has %s on %s, and list it in /etc/fstab", dir, names(sharing, ", "))
 		}
-		if d.Backup.Periodic { // this host sends a snapshot in every period, because it sees no other one
+		if c.backup.SnapshotOnly { // this host sends a snapshot in every period, because it sees no other one
 			f.What, f.Warning, f.Late = f.What+", so its snapshots reach no other machine", len(sharing) > 0, len(sharing) == 0
-			d.add(f)
+			found = append(found, f)
 			continue
 		}
-		if h.Restart != "" { // the sandbox of a member does not let it write to a later mount
+		if facts, ok := h.Facts.Get(); ok && facts.Restart != "" { // the sandbox of a member does not let it write to a later mount
+			restart := onHost(h.Name, facts.Restart)
 			f.Next, f.Remedy = restart, f.Remedy+"; after a mount, on one host at a time "+restart.run()
 		}
 		if f.Late = !f.Warning; f.Late {
@@ -70,20 +77,19 @@ func (d *diagnosis) backupDirs() {
 		} else {
 			f.What += ", so the continuous backup will reach no other machine while its member leads"
 		}
-		d.add(f)
+		found = append(found, f)
 	}
+	return found
 }
 
 // OfBackupDirs returns the findings of Of about the directory of the continuous backup.
-func OfBackupDirs(o Observation) Findings {
-	d := newDiagnosis(o)
-	d.backupDirs()
-	for _, g := range o.Gaps {
-		if g.Topic == BackupDirectory {
-			d.add(g.Finding())
-		}
+func OfBackupDirs(e Evidence) Findings {
+	c := newCluster(e)
+	found := backupDirs(c)
+	for _, r := range c.failedReads(hostBackupDir) {
+		found = append(found, Finding{Where: r.Where, Code: NotRead, What: r.cause()})
 	}
-	return d.found
+	return found
 }
 
 // WritesApart reports whether the leader has another directory than the one of the backup.

@@ -7,21 +7,22 @@ import (
 )
 
 // OfCertificateDirectory returns the findings of certs check that concern no single certificate.
-func OfCertificateDirectory(w Workstation) (found Findings) {
+func OfCertificateDirectory(e Evidence) (found Findings) {
+	dir, ok := e.Certificates.Get()
 	rotate := Command{Verb: RotateCA}
-	if !w.CanSign && !w.KeyElsewhere {
+	if ok && !dir.CanSign && !e.Setup.KeyElsewhere {
 		found = append(found, Finding{
 			Where: Cluster, Code: CAKeyMissing, What: "the CA key is not on this workstation",
 			Remedy: "put it back before you create certificates, or, if it is lost, " + rotate.run() + " to create a new CA without downtime",
 		})
 	}
-	if phase := w.Exposure.Phase; phase != pki.Settled {
+	if phase := e.Setup.Exposure.Phase; phase != pki.Settled {
 		found = append(found, Finding{
 			Where: Cluster, Code: RotationUnfinished, Next: rotate, What: fmt.Sprintf("a CA rotation is in progress (%s)", phase), Remedy: rotate.run() + " to resume it",
 		})
 	}
-	if w.Outdated != "" {
-		found = append(found, Finding{Where: Cluster, Code: PKIOutdated, Needs: PKI, What: w.Outdated, Remedy: w.OutdatedHint})
+	if ok && dir.isOutdated() {
+		found = append(found, Finding{Where: Cluster, Code: PKIOutdated, Needs: PKI, What: dir.Outdated, Remedy: dir.OutdatedHint})
 	}
 	return found
 }
@@ -34,9 +35,9 @@ type InstalledPair struct {
 }
 
 // Problem returns the cause and the fix; empty if the host has the pair of the workstation.
-func (p InstalledPair) Problem(w Workstation) string {
+func (p InstalledPair) Problem(dir CertificateDir) string {
 	fix := apply.run() + " to install that one"
-	if w.Outdated != "" {
+	if dir.isOutdated() {
 		fix = "the directory on the workstation is outdated"
 	}
 	switch have, want := p.KeyAccess, p.WantedKeyAccess; {

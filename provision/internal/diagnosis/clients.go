@@ -9,64 +9,65 @@ import (
 
 	"muster/kvserver/report"
 	"muster/pki"
+	"muster/provision/base/reading"
 	"muster/templates/shellword"
 )
 
 // OfCopies returns the findings of Of about exported certificates.
 func OfCopies(copies []pki.Copy, now time.Time) Findings {
-	d := newDiagnosis(Observation{Now: now, Workstation: Workstation{Copies: copies}})
-	d.copies()
-	return d.found
+	return outdatedExports(newCluster(Evidence{Now: now, Exports: reading.Value(copies)}))
 }
 
-// copies names each export that has to be written again.
-func (d *diagnosis) copies() {
-	for _, c := range d.Workstation.Copies {
-		next := exportAgain(c)
+// outdatedExports names each export that has to be written again.
+func outdatedExports(c *cluster) (found Findings) {
+	for _, cert := range c.exports() {
+		next := exportAgain(cert)
 		// Clusters with one certificate directory have one command for Prometheus.
-		told := slices.ContainsFunc(d.found, func(f Finding) bool { return f.Next == next })
-		if (c.Due || c.OldCA) && !told {
-			d.add(Finding{
-				Where: Cluster, Code: CopyOutdated, Warning: true, Next: next, What: d.faultOf(c),
-				Remedy: fmt.Sprintf("%s, and give the files to %s; if nothing uses them any more, delete %s", next.run(), userOf(c), c.Trace),
+		told := slices.ContainsFunc(found, func(f Finding) bool { return f.Next == next })
+		if (cert.Due || cert.OldCA) && !told {
+			found = append(found, Finding{
+				Where: Cluster, Code: CopyOutdated, Warning: true, Next: next, What: faultOf(c, cert),
+				Remedy: fmt.Sprintf("%s, and give the files to %s; if nothing uses them any more, delete %s", next.run(), userOf(cert), cert.Trace),
 			})
 		}
 	}
+	return found
 }
 
 // handedOutKeys reports one key, because a new CA ends all of them.
-func (d *diagnosis) handedOutKeys() {
-	at := slices.IndexFunc(d.Workstation.Copies, func(c pki.Copy) bool { return c.OpensData })
+func handedOutKeys(c *cluster) (found Findings) {
+	at := slices.IndexFunc(c.exports(), func(cert pki.Copy) bool { return cert.OpensData })
 	if at < 0 {
-		return
+		return found
 	}
-	next := exportAgain(d.Workstation.Copies[at])
-	d.add(Finding{
+	next := exportAgain(c.exports()[at])
+	found = append(found, Finding{
 		Where: Cluster, Code: KeyHandedOut, Warning: true, Next: next,
 		What:   "the key that an earlier muster monitoring has written for Prometheus can read and delete all data",
 		Remedy: next.run() + ", and give the files to Prometheus; then run muster certs rotate-ca, after which the members refuse that key",
 	})
+	return found
 }
 
-func (d *diagnosis) faultOf(c pki.Copy) string {
-	what := "the certificate that was exported for " + userOf(c)
-	if c.Dir != "" {
-		what += " to " + c.Dir
+func faultOf(c *cluster, cert pki.Copy) string {
+	what := "the certificate that was exported for " + userOf(cert)
+	if cert.Dir != "" {
+		what += " to " + cert.Dir
 	}
 	switch {
-	case c.OldCA:
+	case cert.OldCA:
 		return what + " is from before a change of the CA"
-	case !c.RenewAt.IsZero() && d.Now.After(c.RenewAt):
-		return "the alerts in " + path.Dir(c.Dir) + " have the date of a certificate that is due or was renewed"
+	case !cert.RenewAt.IsZero() && c.Now.After(cert.RenewAt):
+		return "the alerts in " + path.Dir(cert.Dir) + " have the date of a certificate that is due or was renewed"
 	}
-	return what + " " + d.ends(c.End)
+	return what + " " + describeEnd(c, cert.End)
 }
 
-func (d *diagnosis) ends(end time.Time) string {
-	if d.expired(end) {
+func describeEnd(c *cluster, end time.Time) string {
+	if c.expired(end) {
 		return "expired on " + end.Format(time.DateOnly)
 	}
-	return "expires " + d.until(end)
+	return "expires " + c.until(end)
 }
 
 func clientOf(c pki.Copy) string { return strings.TrimSuffix(path.Base(c.Path), ".crt") }
@@ -105,15 +106,19 @@ func exportAgain(c pki.Copy) Command {
 
 // otherClients returns the certificates that the members have seen in handshakes, without muster's own. Other rules
 // know those, and an operation renews them before it could report them.
-func (d *diagnosis) otherClients() []report.ClientCertificate {
+func otherClients(c *cluster) []report.ClientCertificate {
 	var presented []report.ClientCertificate
-	for _, h := range d.hosts {
-		for _, c := range h.Member.Clients {
-			if c.Address == report.OwnMachine {
-				c.Address = h.Name
+	for _, h := range c.hosts {
+		condition, ok := h.Condition.Get()
+		if !ok {
+			continue
+		}
+		for _, cert := range condition.Clients {
+			if cert.Address == report.OwnMachine {
+				cert.Address = h.Name
 			}
-			if c.Name != pki.HealthcheckUser && (c.Name != apiServerUser || !d.deliversTo(c.Address)) {
-				presented = append(presented, c)
+			if cert.Name != pki.HealthcheckUser && (cert.Name != apiServerUser || !deliversTo(c, cert.Address)) {
+				presented = append(presented, cert)
 			}
 		}
 	}
@@ -121,36 +126,40 @@ func (d *diagnosis) otherClients() []report.ClientCertificate {
 }
 
 // deliversTo reports whether a connection from an address may be that of a kube-apiserver whose files muster renews.
-func (d *diagnosis) deliversTo(address string) bool {
-	return slices.Contains(d.Workstation.DeliversTo, address) || slices.ContainsFunc(d.APIServers, func(a APIServer) bool {
+func deliversTo(c *cluster, address string) bool {
+	return slices.Contains(c.Setup.DeliversTo, address) || slices.ContainsFunc(c.apiServers, func(a APIServer) bool {
 		isBehindBalancer := len(a.Members) == 0 && len(a.Others) > 0 // the members see an address of the balancer
 		return a.Delivered && (a.Lease == address || isBehindBalancer)
 	})
 }
 
-func (d *diagnosis) clientCertificates() {
-	for _, c := range d.otherClients() {
-		if report.ExpiresSoon(c.Begin, c.End, d.Now) && !d.endsSoon(d.Workstation.Signer) {
-			d.add(d.clientFinding(c))
+func clientCertificates(c *cluster) (found Findings) {
+	if c.Certificates.Is(func(dir CertificateDir) bool { return c.endsSoon(dir.Signer) }) { // they all end with the CA
+		return nil
+	}
+	for _, cert := range otherClients(c) {
+		if report.ExpiresSoon(cert.Begin, cert.End, c.Now) {
+			found = append(found, clientFinding(c, cert))
 		}
 	}
+	return found
 }
 
-func (d *diagnosis) clientFinding(c report.ClientCertificate) Finding {
+func clientFinding(c *cluster, cert report.ClientCertificate) Finding {
 	const restart = "restart it unless it connects again by itself"
 	f := Finding{
 		Where: Cluster, Code: ClientExpires, Warning: true, Needs: PKI, Next: status,
-		What:   fmt.Sprintf("the client %s at %s uses a certificate that %s", c.Name, c.Address, d.ends(c.End)),
+		What:   fmt.Sprintf("the client %s at %s uses a certificate that %s", cert.Name, cert.Address, describeEnd(c, cert.End)),
 		Remedy: "give it a new one, and " + restart,
 	}
-	if c.Refused {
-		f.What = fmt.Sprintf("the client %s at %s is locked out: its certificate %s", c.Name, c.Address, d.ends(c.End))
+	if cert.Refused {
+		f.What = fmt.Sprintf("the client %s at %s is locked out: its certificate %s", cert.Name, cert.Address, describeEnd(c, cert.End))
 	}
-	at := slices.IndexFunc(d.Workstation.Copies, func(one pki.Copy) bool { return nameIn(one) == c.Name })
+	at := slices.IndexFunc(c.exports(), func(one pki.Copy) bool { return nameIn(one) == cert.Name })
 	switch {
 	case at >= 0:
-		f.Needs, f.Next = "", exportAgain(d.Workstation.Copies[at])
-	case c.Name == apiServerUser:
+		f.Needs, f.Next = "", exportAgain(c.exports()[at])
+	case cert.Name == apiServerUser:
 		f.Needs, f.Next = "", exportAgain(pki.Copy{Path: pki.APIServerName + ".crt"})
 	default:
 		return f
@@ -160,11 +169,11 @@ func (d *diagnosis) clientFinding(c report.ClientCertificate) Finding {
 }
 
 // LockedOutByRestart returns the clients that work only through connections from before the end of their certificates.
-func LockedOutByRestart(o Observation) (found Findings) {
-	d := newDiagnosis(o)
-	for _, c := range d.otherClients() {
-		if d.expired(c.End) && !c.Refused {
-			found = append(found, d.clientFinding(c))
+func LockedOutByRestart(e Evidence) (found Findings) {
+	c := newCluster(e)
+	for _, cert := range otherClients(c) {
+		if c.expired(cert.End) && !cert.Refused {
+			found = append(found, clientFinding(c, cert))
 		}
 	}
 	return found

@@ -7,6 +7,7 @@ import (
 
 	"muster/kvserver/report"
 	"muster/pki"
+	"muster/provision/base/reading"
 )
 
 func textsOf(found Findings) (text string) {
@@ -37,12 +38,11 @@ func TestClientCertificates(t *testing.T) {
 		"refused":             {refused, cert("other", 300*day, 0), "app at 192.0.2.9 is locked out: its certificate expired on 2026-12-31"},
 	} {
 		exported := pki.Copy{Path: "clients/monitoring/prometheus.crt", Destination: pki.Destination{Args: []string{"monitoring", "/m"}}}
-		w := Workstation{DeliversTo: []string{"192.0.2.9"}, Copies: []pki.Copy{exported}}
-		d := newDiagnosis(Observation{Now: now, Workstation: w, Hosts: []Host{
-			{Member: Member{Clients: []report.ClientCertificate{c.a}}}, {Member: Member{Clients: []report.ClientCertificate{c.b}}},
-		}})
-		d.clientCertificates()
-		if got := textsOf(d.found); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+		e := Evidence{Now: now, Setup: Setup{DeliversTo: []string{"192.0.2.9"}}, Exports: reading.Value([]pki.Copy{exported})}
+		for _, presented := range []report.ClientCertificate{c.a, c.b} {
+			e.Hosts = append(e.Hosts, Host{Condition: reading.Value(report.Condition{Clients: []report.ClientCertificate{presented}})})
+		}
+		if got := textsOf(clientCertificates(newCluster(e))); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
@@ -50,12 +50,11 @@ func TestClientCertificates(t *testing.T) {
 
 func TestKubeAPIServerWithAnotherPrefix(t *testing.T) {
 	held := Kubernetes{Prefix: "/registry", Created: 5, Neighbours: []string{"/second"}}
-	d := newDiagnosis(Observation{Kubernetes: HeldKubernetes{Known: held, Present: held}, APIServers: []APIServer{
-		{Machine: "default"}, {Machine: "same", Prefix: "registry/"},
-		{Machine: "neighbour", Prefix: "/second"}, {Machine: "changed", Prefix: "/prod"},
-	}})
-	d.lostKubernetes()
-	if len(d.found) != 1 || d.found[0].Where != "changed" || !strings.Contains(d.found[0].Remedy, "set --etcd-prefix=/registry") {
-		t.Errorf("got %s", textsOf(d.found))
+	found := Of(after(1, func(s *scenario) { s.KubeIdentity = reading.Value(KubeIdentity{Known: held, Kubernetes: held}) }, runs(
+		APIServer{Machine: "default"}, APIServer{Machine: "same", Prefix: "registry/"},
+		APIServer{Machine: "neighbour", Prefix: "/second"}, APIServer{Machine: "changed", Prefix: "/prod"},
+	)))
+	if len(found) != 1 || found[0].Where != "changed" || !strings.Contains(found[0].Remedy, "set --etcd-prefix=/registry") {
+		t.Errorf("got %s", textsOf(found))
 	}
 }

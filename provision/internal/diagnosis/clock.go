@@ -46,28 +46,35 @@ func (c HostClock) Refused(all []HostClock) bool {
 	return c.differs() && (c.Offset.Abs() > workstationLimit || !Agree(all))
 }
 
-func (h host) clock() HostClock { return HostClock{h.ClockOffset, h.ClockError} }
-
-func (d *diagnosis) clocks() {
-	var all []HostClock
-	for _, h := range d.only(func(h host) bool { return h.Unreachable == "" }) {
-		all = append(all, h.clock())
+// clockOffset is how much the clock is known to differ from that of the workstation.
+func (h *Host) clockOffset() time.Duration {
+	if facts, ok := h.Facts.Get(); ok {
+		return facts.Clock.Offset
 	}
-	for _, h := range d.only(func(h host) bool { return h.clock().differs() }) {
+	return 0
+}
+
+func clocks(c *cluster) (found Findings) {
+	var all []HostClock
+	for _, h := range c.examined {
+		all = append(all, h.Clock)
+	}
+	for _, h := range only(c.examined, func(h examinedHost) bool { return h.Clock.differs() }) {
 		direction := "ahead of"
-		if h.ClockOffset < 0 {
+		if h.Clock.Offset < 0 {
 			direction = "behind"
 		}
-		difference := fmt.Sprintf("%v %s the workstation's clock", h.ClockOffset.Abs().Round(time.Second), direction)
+		difference := fmt.Sprintf("%v %s the workstation's clock", h.Clock.Offset.Abs().Round(time.Second), direction)
 		f := Finding{
-			Where: h.Name, Code: ClockDiffers, Warning: true, Refuses: h.clock().Refused(all), Needs: Clock, Next: status,
+			Where: h.Name, Code: ClockDiffers, Warning: true, Refuses: h.Clock.Refused(all), Needs: Clock, Next: status,
 			What: "the clock is " + difference, Remedy: "set the clock that is wrong (timedatectl set-ntp true)",
 		}
 		if len(all) > 1 && Agree(all) {
 			f.Where, f.What, f.Remedy = Cluster, "the hosts agree on the time, and are "+difference, "set the workstation's clock, unless all hosts are wrong"
-			d.add(f)
-			return
+			found = append(found, f)
+			return found
 		}
-		d.add(f)
+		found = append(found, f)
 	}
+	return found
 }

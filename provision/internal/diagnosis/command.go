@@ -59,7 +59,7 @@ func (c Command) String() string {
 // run is the fix that consists of the command.
 func (c Command) run() string { return "run " + c.String() }
 
-func onHost(h host, script string) Command { return Command{Exec, h.Name + " -- " + script} }
+func onHost(name, script string) Command { return Command{Exec, name + " -- " + script} }
 
 var (
 	status = Command{Verb: Status}

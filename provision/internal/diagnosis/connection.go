@@ -34,23 +34,23 @@ func (a APIServer) cutOff() bool {
 }
 
 // unexplainedFailure returns a connection that has failed although its member serves, or is unknown.
-func (d *diagnosis) unexplainedFailure(a APIServer) (Connection, bool) {
-	for _, c := range a.Connections {
-		h := d.named(c.Member)
-		if c.Step == LoadFiles || (c.Step != "" && (c.Member == "" || h.Member.ID != "")) {
-			return c, true
+func unexplainedFailure(c *cluster, a APIServer) (Connection, bool) {
+	for _, conn := range a.Connections {
+		h := c.named(conn.Member)
+		if conn.Step == LoadFiles || (conn.Step != "" && (conn.Member == "" || h.Answers())) {
+			return conn, true
 		}
 	}
 	return Connection{}, false
 }
 
-func (d *diagnosis) noConnection(a APIServer) (Finding, bool) {
+func noConnection(c *cluster, a APIServer) (Finding, bool) {
 	if !a.cutOff() {
 		return Finding{}, false
 	}
-	c, unexplained := d.unexplainedFailure(a)
+	conn, unexplained := unexplainedFailure(c, a)
 	if unexplained {
-		return d.failedConnection(a, c), true
+		return failedConnection(c, a, conn), true
 	}
 	f := Finding{
 		Where: a.Machine, Code: APIServerNotReady, Warning: true, Needs: Inspection, Next: status,
@@ -62,42 +62,42 @@ func (d *diagnosis) noConnection(a APIServer) (Finding, bool) {
 	return f, true
 }
 
-func (d *diagnosis) someConnections(a APIServer) (Finding, bool) {
-	c, found := d.unexplainedFailure(a)
-	f := d.failedConnection(a, c)
+func someConnections(c *cluster, a APIServer) (Finding, bool) {
+	conn, found := unexplainedFailure(c, a)
+	f := failedConnection(c, a, conn)
 	f.Code, f.Warning = APIServerNotReady, true
 	return f, found
 }
 
-func (d *diagnosis) failedConnection(a APIServer, c Connection) Finding {
+func failedConnection(c *cluster, a APIServer, conn Connection) Finding {
 	f := Finding{Where: a.Machine, Code: APIServerLockedOut, Next: apply}
-	switch c.Step {
+	switch conn.Step {
 	case LoadFiles:
-		f.What = fmt.Sprintf("the kube-apiserver cannot load its certificate files for the members (%s, %s, %s): %s", a.CAFile, a.ClientFile, a.KeyFile, c.Error)
+		f.What = fmt.Sprintf("the kube-apiserver cannot load its certificate files for the members (%s, %s, %s): %s", a.CAFile, a.ClientFile, a.KeyFile, conn.Error)
 	case TrustMember:
-		f.What = fmt.Sprintf("with %s, the kube-apiserver refuses the certificate at %s: %s", a.CAFile, c.Address, c.Error)
+		f.What = fmt.Sprintf("with %s, the kube-apiserver refuses the certificate at %s: %s", a.CAFile, conn.Address, conn.Error)
 	case BeAccepted:
-		f.What = fmt.Sprintf("%s refuses the kube-apiserver's certificate %s: %s", c.Address, a.ClientFile, c.Error)
+		f.What = fmt.Sprintf("%s refuses the kube-apiserver's certificate %s: %s", conn.Address, a.ClientFile, conn.Error)
 	default:
-		f.What = fmt.Sprintf("the kube-apiserver cannot connect to %s of its %s: %s%s", c.Address, a.Flag, c.Error, c.Route)
+		f.What = fmt.Sprintf("the kube-apiserver cannot connect to %s of its %s: %s%s", conn.Address, a.Flag, conn.Error, conn.Route)
 	}
-	routeFix, _ := c.Route.fix(c.Address)
-	switch wrongAddress := c.Member == "" && (c.Step == Connect || strings.Contains(c.Error, "mismatch")); {
-	case wrongAddress && c.Step != LoadFiles && a.Follows:
+	routeFix, _ := conn.Route.fix(conn.Address)
+	switch wrongAddress := conn.Member == "" && (conn.Step == Connect || strings.Contains(conn.Error, "mismatch")); {
+	case wrongAddress && conn.Step != LoadFiles && a.Follows:
 		f.Remedy = apply.run() + " to correct its manifest"
-	case wrongAddress && c.Step != LoadFiles:
+	case wrongAddress && conn.Step != LoadFiles:
 		f.Needs, f.Next = Inspection, status
 		f.Remedy = "no member has that address: repair the load balancer if it is one, or " + cmp.Or(a.Instruction, "correct "+a.Flag)
-	case c.Step == Connect && routeFix == "" && a.cutOff() && len(a.Connections) > 1:
+	case conn.Step == Connect && routeFix == "" && a.cutOff() && len(a.Connections) > 1:
 		f.What += ", nor to any other member"
 		f.Needs, f.Next = Network, status
-		f.Remedy = "look for a firewall rule on " + a.Machine + " first (nft list ruleset), and then for one on the way that does not admit " + cmp.Or(c.Route.Source, "its address")
-	case c.Step == Connect:
-		f.Needs, f.Next, f.Remedy = Network, status, cmp.Or(routeFix, OpenPort(c.Member, c.Address))
+		f.Remedy = "look for a firewall rule on " + a.Machine + " first (nft list ruleset), and then for one on the way that does not admit " + cmp.Or(conn.Route.Source, "its address")
+	case conn.Step == Connect:
+		f.Needs, f.Next, f.Remedy = Network, status, cmp.Or(routeFix, OpenPort(conn.Member, conn.Address))
 	case a.Delivered:
 		f.Remedy = apply.run() + "; if that refuses a file of another CA, move the file away first"
 	default:
-		f = d.newFiles(a, f)
+		f = newFiles(c, a, f)
 	}
 	return f
 }

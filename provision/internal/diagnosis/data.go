@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"regexp"
@@ -37,28 +38,31 @@ type data struct {
 // lost reports whether the member cannot run with this data.
 func (d data) lost() bool { return d.state >= emptied }
 
-func (h Host) memberFile() (file report.MemberFile, err error) {
-	if h.MemberFile != "" {
-		err = json.Unmarshal([]byte(h.MemberFile), &file)
+func (f Facts) memberFile() (file report.MemberFile, err error) {
+	if f.MemberFile != "" {
+		err = json.Unmarshal([]byte(f.MemberFile), &file)
 	}
 	return file, err
 }
 
+func (h examinedHost) hasIntactData() bool { return h.data.state == intact }
+
 // WasRemoved reports whether the data of a host is that of a member that was removed from the cluster.
-func (h Host) WasRemoved() bool {
-	file, err := h.memberFile()
+func (f Facts) WasRemoved() bool {
+	file, err := f.memberFile()
 	return err == nil && file.Removed
 }
 
-func dataOf(h Host) data {
+// dataOf judges the data directory by the readings of its own host.
+func dataOf(h examinedHost) data {
 	switch {
-	case h.Unreachable != "", h.MissingMount != "" && !h.Member.Serves, h.Unprivileged && !h.Member.Serves:
+	case h.MissingMount != "" && !h.Serves(), h.Unprivileged && !h.Serves():
 		return data{}
 	case h.Unprivileged:
 		return data{state: intact}
 	case h.Unfinished.Lost:
 		return data{state: foreign, cause: "this host was away in the middle of a restore, and the cluster has gone on without it"}
-	case !h.HasData && h.ClusterID != "" && h.Member.Serves:
+	case !h.HasData && h.ClusterID != "" && h.Serves():
 		return data{state: emptied, cause: fmt.Sprintf("%s is empty, and member %s has its data only until it is stopped", h.DataDir, h.MemberID)}
 	case !h.HasData && h.ClusterID != "":
 		return data{state: emptied, cause: fmt.Sprintf("%s is empty, but this host was member %s", h.DataDir, h.MemberID)}
@@ -89,12 +93,12 @@ func dataOf(h Host) data {
 		return data{state: foreign, cause: fmt.Sprintf("%s has data of cluster %s, but this host belongs to cluster %s", h.DataDir, file.Cluster, h.ClusterID)}
 	case report.ReasonIn(exitLine(h)) == report.Emptied:
 		return data{state: emptied, cause: h.DataDir + " was emptied, and the other members refuse this one"}
-	case h.damageAtStart() != "" && h.Member.Serves:
+	case h.damageAtStart() != "" && h.Serves():
 		return data{state: emptied, cause: "the member runs, but would not start again: " + h.damageAtStart()}
 	case h.damageAtStart() != "":
 		return data{state: damaged, cause: h.damageAtStart()}
-	case h.Data != nil && h.Data.Problem != "" && !h.Member.Serves:
-		return data{state: damaged, cause: h.Data.Problem}
+	case h.Inspected() != nil && h.Inspected().Problem != "" && !h.Serves():
+		return data{state: damaged, cause: h.Inspected().Problem}
 	}
 	return data{state: intact}
 }
@@ -115,14 +119,15 @@ func showsDamage(line string) bool {
 var exitText = regexp.MustCompile(`^error: |\bstopped\b.*\berror\b|Failed at step |killed by the OOM killer`)
 
 // exitLine returns why a member has ended, unless a person has stopped it or it has run well since.
-func exitLine(h Host) string {
-	if h.UnitState == "inactive" || h.Member.Serves {
+func exitLine(h examinedHost) string {
+	log, ok := h.Log.Get()
+	if !ok || h.UnitState == "inactive" || h.Serves() {
 		return ""
 	}
-	if h.Run.End != "" && h.Run.Quote.Line != "" {
-		return h.Run.Quote.Line
+	if log.Run.End != "" && log.Run.Quote.Line != "" {
+		return log.Run.Quote.Line
 	}
-	for _, line := range slices.Backward(h.Log) {
+	for _, line := range slices.Backward(log.Lines) {
 		if strings.Contains(line, "ready to serve client requests") || h.Running && strings.Contains(line, "waiting for a quorum") {
 			return ""
 		}
@@ -133,43 +138,48 @@ func exitLine(h Host) string {
 	return ""
 }
 
-// markOtherClusters finds the members that do not serve because the others are in another cluster, or have removed them.
-func (d *diagnosis) markOtherClusters() {
-	serving := d.serving()
-	for i, h := range d.hosts {
-		if len(serving) == 0 || h.data.state != intact || h.Member.Serves || h.ClusterID == "" || serving[0].ClusterID == "" {
-			continue
-		}
-		isListed := slices.ContainsFunc(d.Voters, func(v Voter) bool { return v.Name == h.Name || v.PeerURL == h.PeerURL })
-		switch {
-		case h.ClusterID != serving[0].ClusterID:
-			d.hosts[i].data = data{state: foreign, cause: fmt.Sprintf("this host belongs to cluster %s, but the members that serve are in cluster %s", h.ClusterID, serving[0].ClusterID)}
-		case d.Listed && !isListed && h.MemberID != "": // it was away, so its data does not say so
-			cause := fmt.Sprintf("%s has the data of member %s, which was removed from the cluster", h.DataDir, h.MemberID)
-			d.hosts[i].data = data{state: foreign, cause: cause}
-		}
+// dataInCluster is dataOf for a member that may not serve because the others are in another cluster, or have removed it.
+func dataInCluster(c *cluster, h examinedHost) data {
+	if at := slices.IndexFunc(c.apart, func(other host) bool { return other.Name == h.Name }); at >= 0 {
+		return data{state: foreign, cause: "it serves another cluster, " + c.apart[at].AnsweredCluster()}
 	}
-}
-
-func (d *diagnosis) voter(h host) (Voter, bool) {
-	if at := slices.IndexFunc(d.Voters, func(v Voter) bool { return v.Name == h.Name }); at >= 0 {
-		return d.Voters[at], true
+	own := dataOf(h)
+	file, _ := h.memberFile() // dataOf reports a damaged one
+	own.cluster = cmp.Or(file.Cluster, h.ClusterID)
+	if own.state != intact || h.Serves() || h.ClusterID == "" {
+		return own
 	}
-	return Voter{}, false
+	current := ""
+	if at := slices.IndexFunc(c.hosts, host.Serves); at >= 0 {
+		current = c.hosts[at].recordedCluster()
+	}
+	isListed := slices.ContainsFunc(c.voters, func(v Voter) bool { return v.Name == h.Name || v.PeerURL == h.PeerURL })
+	switch {
+	case current == "":
+	case h.ClusterID != current:
+		cause := fmt.Sprintf("this host belongs to cluster %s, but the members that serve are in cluster %s", h.ClusterID, current)
+		return data{state: foreign, cause: cause}
+	case c.listed && !isListed && h.MemberID != "": // it was away, so its data does not say so
+		return data{state: foreign, cause: fmt.Sprintf("%s has the data of member %s, which was removed from the cluster", h.DataDir, h.MemberID)}
+	}
+	return own
 }
 
 // needsReplacement reports whether a host needs a new member in place of one that is lost.
-func (d *diagnosis) needsReplacement(h host) bool {
-	v, listed := d.voter(h)
-	wasRestored := listed && len(d.switched()) > 0 && h.Unfinished.Finish.Verb == ""
-	return h.data.lost() || (h.data.state == bare && (v.Started || wasRestored))
+func (c *cluster) needsReplacement(h examinedHost) bool {
+	if h.data.state != bare {
+		return h.data.lost()
+	}
+	v, listed := c.voter(h.Name)
+	wasRestored := listed && len(switched(c)) > 0 && h.Unfinished.Finish.Verb == ""
+	return v.Started || wasRestored
 }
 
-func (d *diagnosis) lostMembers() {
-	d.removals()
-	lost := d.only(func(h host) bool {
-		_, named := d.found.Lost(h.Name)
-		return d.needsReplacement(h) && !d.hasWrongData(h) && !named
+func lostMembers(c *cluster) (found Findings) {
+	lost := only(c.examined, func(h examinedHost) bool {
+		// The findings about these have their own commands.
+		isApart := slices.ContainsFunc(c.apart, func(other host) bool { return other.Name == h.Name })
+		return c.needsReplacement(h) && !isApart && !hasLeft(c, h) && !hasWrongData(c, h.Name)
 	})
 	next := Command{Replace, names(lost, " ")}
 	for _, h := range lost {
@@ -184,15 +194,17 @@ func (d *diagnosis) lostMembers() {
 		case diverged:
 			f.Code, f.What = MemberForeign, h.data.cause+"; it has no write that the cluster lacks"
 		}
-		d.add(f)
+		found = append(found, f)
 	}
+	return found
 }
 
-func (d *diagnosis) unmounted() {
-	for _, h := range d.only(func(h host) bool { return h.MissingMount != "" && !h.Member.Serves }) {
-		d.add(Finding{
+func unmountedDisks(c *cluster) (found Findings) {
+	for _, h := range only(c.examined, func(h examinedHost) bool { return h.MissingMount != "" && !h.Serves() }) {
+		found = append(found, h.withDependencyError(Finding{
 			Where: h.Name, Code: DiskUnmounted, Needs: Disk, Next: status,
 			What: fmt.Sprintf("the disk of %s is not mounted at %s", h.DataDir, h.MissingMount), Remedy: "mount it, or a new disk if it is lost",
-		})
+		}))
 	}
+	return found
 }

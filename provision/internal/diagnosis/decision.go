@@ -35,8 +35,8 @@ type Decision struct {
 	Losses []Source
 	// Doubts say what is not known.
 	Doubts []string
-	// Gaps are the doubts that come from failed readings, and from the source itself.
-	Gaps []string
+	// Unknowns are the doubts that come from failed readings, and from the source itself.
+	Unknowns []string
 	// Complete reports that Source has every acknowledged write, unless a disk was set back and no
 	// trace of that is left.
 	Complete bool
@@ -44,11 +44,12 @@ type Decision struct {
 
 // Rebuild is the only function that decides about lost writes. The findings, recover and restore
 // print or execute its result.
-func Rebuild(o Observation, want Request) Decision {
-	d := newDiagnosis(o)
-	all := d.sources(want.From)
-	usable := slices.DeleteFunc(ofKind(all, Copy, Continuous, File), func(s Source) bool { return want.Stored && s.InMemory })
-	result := Decision{Best: best(usable), Copies: ofKind(all, Copy), Doubts: d.unknowns()}
+func Rebuild(e Evidence, want Request) Decision { return decide(newCluster(e), want) }
+
+func decide(c *cluster, want Request) Decision {
+	all := sourcesOf(c, want.From)
+	usable := slices.DeleteFunc(ofKind(all, MemberData, Continuous, File), func(s Source) bool { return want.Stored && s.InMemory })
+	result := Decision{Best: best(usable), Copies: ofKind(all, MemberData), Doubts: unreadPlaces(c)}
 	switch at := slices.IndexFunc(result.Copies, func(s Source) bool { return s.Name == want.From }); {
 	case want.Snapshot != nil:
 		result.Source = &Source{Kind: File, Holds: *want.Snapshot}
@@ -62,18 +63,18 @@ func Rebuild(o Observation, want Request) Decision {
 	used := *result.Source
 	for _, other := range all {
 		relation, _ := report.Compare(used.Holds, other.Holds)
-		isGivenUp := other.Kind == File && other.Holds.Cluster != used.Holds.Cluster && d.replaced(other.Holds.Cluster)
+		isGivenUp := other.Kind == File && other.Holds.Cluster != used.Holds.Cluster && c.replaced(other.Holds.Cluster)
 		switch {
 		case want.Snapshot != nil && isGivenUp: // it is only the last resort, if the operator has no other snapshot
 		case lacks(used, other):
 			result.Losses = append(result.Losses, other)
-		case used.Kind == Copy && other.Kind == Copy || used.unread || other.Name == used.Name:
+		case used.Kind == MemberData && other.Kind == MemberData || used.unread || other.Name == used.Name:
 		// Among copies of one history, term and index decide.
 		case relation == report.Unknown || relation == report.Forked || relation == report.Behind:
 			result.Doubts = append(result.Doubts, fmt.Sprintf("%s may have further writes", other))
 		}
 	}
-	result.Doubts, result.Gaps = append(result.Doubts, d.flaws(used)...), append(d.unknowns(), d.flaws(used)...)
+	result.Doubts, result.Unknowns = append(result.Doubts, flaws(c, used)...), append(unreadPlaces(c), flaws(c, used)...)
 	result.Complete = want == Request{} && len(result.Losses)+len(result.Doubts) == 0 && meetsEveryQuorum(used, result.Copies)
 	return result
 }
@@ -158,9 +159,9 @@ func (d Decision) Command(s Source) Command {
 	plain := len(d.Best) == 1 && d.Best[0].Name == s.Name
 	var args []string
 	switch {
-	case s.Kind == Copy && plain && !slices.ContainsFunc(d.Copies, func(c Source) bool { return c.Serves }):
+	case s.Kind == MemberData && plain && !slices.ContainsFunc(d.Copies, func(c Source) bool { return c.Serves }):
 		return Command{Verb: Recover}
-	case s.Kind == Copy:
+	case s.Kind == MemberData:
 		return Command{Recover, "--from " + s.Name}
 	case s.Kind == File:
 		args = append(args, shellword.Join(s.Name))
@@ -178,7 +179,7 @@ func (d Decision) Command(s Source) Command {
 
 // Loss describes one of the losses.
 func (s Source) Loss() string {
-	if s.Kind == Witness {
+	if s.Kind == WriteEvidence {
 		return fmt.Sprintf("%s shows writes that this source lacks", s)
 	}
 	return fmt.Sprintf("%s has writes that this source lacks", s)

@@ -9,6 +9,7 @@ import (
 
 	"muster/kvserver/report"
 	"muster/provision/archive"
+	"muster/provision/base/reading"
 	"muster/provision/snapshot"
 )
 
@@ -52,28 +53,29 @@ func TestDecisionNamesEveryLoss(t *testing.T) {
 		}
 		o := healthy(3)
 		on("abc", waits)(&o)
-		on("abc", func(h *Host) {
+		on("abc", func(h *machine) {
 			switch kind := r.IntN(4); {
 			case kind == 0 && h.Name == "a":
 				l := place(h.Name)
-				h.Member = Member{Serves: true, ClusterID: "c1", Lineage: l, Revision: l.Tip().Revision}
+				h.answer, h.history.Lineage = healthy(1).machines[0].answer, l
+				h.answer.View.Revision = l.Tip().Revision
 			case kind == 0:
 				empties(h)
 			default:
 				holds(place(h.Name))(h)
 			}
 		})(&o)
-		o.Backup = &Backup{}
+		o.backup = &Backup{}
 		for _, name := range []string{"c1", "c1.1"}[:r.IntN(3)] {
-			o.Backup.Spans = append(o.Backup.Spans, spanOf(name, place(name)))
+			o.backup.Spans = append(o.backup.Spans, spanOf(name, place(name)))
 		}
 		usable := maps.Clone(truth)
-		o.Workstation.Lineage = place("the ledger")
-		o.Workstation.Revision = o.Workstation.Lineage.Tip().Revision
+		remembered := place("the ledger")
+		o.ledger.Lineage, o.ledger.Reached = text(remembered), remembered.Tip().Revision
 
 		wanted := report.End("c1", place("")) // the source of a requested snapshot has no name
 		for _, want := range []Request{{}, {From: "a"}, {Snapshot: &wanted}} {
-			d := Rebuild(o, want)
+			d := Rebuild(o.evidence(), want)
 			for name, other := range truth {
 				named := slices.ContainsFunc(d.Losses, func(s Source) bool { return s.Name == name })
 				if lost := truth[d.Source.Name].lacks(other); name != "" && (lost != named || lost && d.Complete) {
@@ -98,21 +100,21 @@ func TestDecisionNamesEveryLossBetweenBackups(t *testing.T) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		truth := map[string]int64{"a": 2 + r.Int64N(9), "c1": 2 + r.Int64N(9), "s.db": 2 + r.Int64N(9)}
 		o := healthy(1)
-		waits(&o.Hosts[0])
+		waits(&o.machines[0])
 		if r.IntN(2) == 0 {
-			empties(&o.Hosts[0])
+			empties(&o.machines[0])
 			delete(truth, "a")
 		} else {
-			holds(upTo(truth["a"]))(&o.Hosts[0])
+			holds(upTo(truth["a"]))(&o.machines[0])
 		}
 		span := spanOf("c1", upTo(1+r.Int64N(truth["c1"])))
 		span.Index = upTo(truth["c1"]).Tip().Last
-		o.Backup = &Backup{Spans: []archive.Span{span}}
+		o.backup = &Backup{Spans: []archive.Span{span}}
 		saved := snapshot.Manifest{Path: "s.db"}
 		saved.ClusterID, saved.Revision = "c1", truth["s.db"]
-		o.Snapshots, o.Workstation.Revision, o.Workstation.Lineage = onWorkstation(saved), saved.Revision, upTo(saved.Revision)
+		o.Snapshots, o.ledger.Reached, o.ledger.Lineage = onWorkstation(saved), saved.Revision, text(upTo(saved.Revision))
 
-		d := Rebuild(o, Request{})
+		d := Rebuild(o.evidence(), Request{})
 		for name, revision := range truth {
 			named := slices.ContainsFunc(d.Losses, func(s Source) bool { return s.Name == name }) ||
 				slices.ContainsFunc(d.Doubts, func(doubt string) bool { return strings.Contains(doubt, " "+name+" ") })
@@ -143,11 +145,11 @@ func TestBackupBesideACopyThatWasSetBack(t *testing.T) {
 		"the copy has overtaken it":    {20, spanOf("lost", upTo(8)), "a lost"},
 	} {
 		o := healthy(1)
-		waits(&o.Hosts[0])
-		holds(setBack(c.revision))(&o.Hosts[0])
-		o.Backup = &Backup{Spans: []archive.Span{c.span, spanOf("present", setBack(c.revision))}}
+		waits(&o.machines[0])
+		holds(setBack(c.revision))(&o.machines[0])
+		o.backup = &Backup{Spans: []archive.Span{c.span, spanOf("present", setBack(c.revision))}}
 		var got []string
-		for _, s := range Rebuild(o, Request{}).Best {
+		for _, s := range Rebuild(o.evidence(), Request{}).Best {
 			got = append(got, s.Name)
 		}
 		if strings.Join(got, " ") != c.want {
@@ -160,11 +162,11 @@ func TestBackupBesideACopyThatWasSetBack(t *testing.T) {
 func TestLateHeadDoesNotHideAFork(t *testing.T) {
 	for term, losses := range map[uint64]int{2: 1, 3: 0} {
 		o := healthy(1)
-		setBackTo(92)(&o.Hosts[0])
+		setBackTo(92)(&o.machines[0])
 		late := spanOf("c1", upTo(91))
 		late.Index, late.Term = 96, term
-		o.Backup = &Backup{Spans: []archive.Span{late}}
-		if d := Rebuild(o, Request{From: "a"}); len(d.Losses) != losses {
+		o.backup = &Backup{Spans: []archive.Span{late}}
+		if d := Rebuild(o.evidence(), Request{From: "a"}); len(d.Losses) != losses {
 			t.Errorf("the backup ends in term %d: the losses are %v", term, d.Losses)
 		}
 	}
@@ -172,14 +174,14 @@ func TestLateHeadDoesNotHideAFork(t *testing.T) {
 
 func TestLateHeadDoesNotMakeASnapshotLookNewer(t *testing.T) {
 	o := healthy(1)
-	empties(&o.Hosts[0])
+	empties(&o.machines[0])
 	late := spanOf("c1", upTo(3))
 	late.Index = 100
-	o.Backup = &Backup{Spans: []archive.Span{late}}
+	o.backup = &Backup{Spans: []archive.Span{late}}
 	saved := snapshot.Manifest{Path: "s.db"}
 	saved.ClusterID, saved.Revision = "c1", 7
 	o.Snapshots = onWorkstation(saved)
-	if d := Rebuild(o, Request{}); d.Source.Kind != Continuous || !strings.Contains(strings.Join(d.Doubts, "; "), "s.db") {
+	if d := Rebuild(o.evidence(), Request{}); d.Source.Kind != Continuous || !strings.Contains(strings.Join(d.Doubts, "; "), "s.db") {
 		t.Errorf("the source is %s, with the doubts %q", d.Source, d.Doubts)
 	}
 }
@@ -187,8 +189,11 @@ func TestLateHeadDoesNotMakeASnapshotLookNewer(t *testing.T) {
 func TestLostClusterBesideARunningOneIsOffered(t *testing.T) {
 	lost, running := spanOf("c1.1", upTo(3)), spanOf("c2.1", upTo(5))
 	running.Cluster = "c2"
-	o := Observation{Hosts: []Host{{Name: "a"}}, Original: &Original{ClusterID: "c2"}, Backup: &Backup{Spans: []archive.Span{lost, running}}}
-	if f := Of(o)[0]; f.Next != status || !strings.Contains(f.Remedy, "muster restore --history c1.1") || strings.Contains(f.Remedy, "c2.1") {
+	o := healthy(1)
+	isNew(&o.machines[0])
+	forgets(&o)
+	o.Original, o.backup = reading.Value(Original{ClusterID: "c2"}), &Backup{Spans: []archive.Span{lost, running}}
+	if f := Of(o.evidence())[0]; f.Next != status || !strings.Contains(f.Remedy, "muster restore --history c1.1") || strings.Contains(f.Remedy, "c2.1") {
 		t.Errorf("%+v", f)
 	}
 }
@@ -196,11 +201,11 @@ func TestLostClusterBesideARunningOneIsOffered(t *testing.T) {
 func TestSnapshotOfUnknownOriginIsDoubted(t *testing.T) {
 	for cluster, doubted := range map[string]bool{"c1": false, "c2": true, "": true} {
 		o := healthy(1)
-		empties(&o.Hosts[0])
+		empties(&o.machines[0])
 		saved := snapshot.Manifest{Path: "s.db"}
 		saved.ClusterID, saved.Revision = cluster, 5000
 		o.Snapshots = onWorkstation(saved)
-		if what := Of(o)[0].What; strings.Contains(what, "may belong to another cluster") != doubted {
+		if what := Of(o.evidence())[0].What; strings.Contains(what, "may belong to another cluster") != doubted {
 			t.Errorf("a snapshot of cluster %q: %s", cluster, what)
 		}
 	}
@@ -210,13 +215,14 @@ func TestUnreadHistoryOfOneMemberHidesNothing(t *testing.T) {
 	for _, setBack := range []bool{false, true} {
 		o := healthy(3)
 		if setBack {
-			for i := range o.Hosts {
-				o.Hosts[i].Member.Lineage.Terms = append(upTo(50).Terms, report.Term{Number: 3, ID: 3, First: 51, Last: 100, Revision: 100})
+			for i := range o.machines {
+				o.machines[i].history.Lineage.Terms = append(upTo(50).Terms, report.Term{Number: 3, ID: 3, First: 51, Last: 100, Revision: 100})
 			}
 		}
-		ahead := &o.Hosts[0].Member
-		ahead.Lineage, ahead.HistoryError, ahead.Revision = report.Lineage{}, "timeout", 101
-		if found := Of(o); (len(found) > 0) != setBack || len(found.With(SetBack)) != len(found) {
+		fail(&o.machines[0].History)
+		o.machines[0].answer.View.Revision = 101
+		found := Of(o.evidence())
+		if problem, _ := found.First(); (problem.Code == SetBack) != setBack || !setBack && problem.Code != "" {
 			t.Errorf("set back: %v; findings: %s", setBack, summary(found))
 		}
 	}
@@ -228,11 +234,11 @@ func TestWrongDataIsTheLastSource(t *testing.T) {
 		other accident
 		want  string
 	}{
-		"an equal copy":   {on("b", func(h *Host) { h.HasData = true; holds(upTo(100))(h) }), "b"},
+		"an equal copy":   {on("b", func(h *machine) { h.HasData = true; holds(upTo(100))(h) }), "b"},
 		"an equal backup": {backedUp, "c1"},
-		"an older copy":   {on("b", func(h *Host) { h.HasData = true; holds(upTo(95))(h) }), "a"},
+		"an older copy":   {on("b", func(h *machine) { h.HasData = true; holds(upTo(95))(h) }), "a"},
 	} {
-		wrong := func(h *Host) { stops(h); holds(upTo(100))(h); h.Data.WrongData = "the keys differ" }
+		wrong := func(h *machine) { stops(h); holds(upTo(100))(h); h.Inspected().WrongData = "the keys differ" }
 		d := Rebuild(after(3, on("a", wrong), on("bc", empties), c.other), Request{})
 		warns := strings.Contains(strings.Join(d.Doubts, ""), "wrong value")
 		if d.Source.Name != c.want || warns != (c.want == "a") || warns && d.Complete {

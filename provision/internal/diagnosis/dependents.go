@@ -96,11 +96,10 @@ type Balancer struct {
 
 // remains reports whether an endpoint is known to work after the step. With strict, a balancer must have shown that.
 func (e Endpoint) remains(strict bool) bool {
-	if e.Goes || e.Open.State != Present || e.Balancer.State == Failed {
+	if e.Goes || !e.Open.Present() || e.Balancer.Failed() {
 		return false
 	}
-	b := e.Balancer.Value
-	return !b.OnlyGoing || (b.OthersFit && !strict)
+	return !e.Balancer.Is(func(b Balancer) bool { return b.OnlyGoing && (strict || !b.OthersFit) })
 }
 
 // CutOff returns the index of a list that may work now, and is not known to work after the step, or -1.
@@ -110,18 +109,26 @@ func (s KubeServer) CutOff(strict bool) int {
 	}
 	return slices.IndexFunc(s.Lists, func(l KubeList) bool {
 		// After a timeout, the connection that the kube-apiserver has open may still work.
-		mayWork := slices.ContainsFunc(l.Endpoints, func(e Endpoint) bool { return e.Open.State != Absent })
+		mayWork := slices.ContainsFunc(l.Endpoints, func(e Endpoint) bool { return !e.Open.Absent() })
 		return mayWork && !slices.ContainsFunc(l.Endpoints, func(e Endpoint) bool { return e.remains(strict) })
 	})
 }
 
-func (s KubeServer) mayWork() bool { return s.Runs && s.Health.State != Absent }
+func (s KubeServer) mayWork() bool { return s.Runs && !s.Health.Absent() }
+
+// found returns the kube-apiservers that are known to be on the machine.
+func (m KubeMachine) found() []KubeServer {
+	if servers, ok := m.Servers.Get(); ok {
+		return servers
+	}
+	return nil
+}
 
 // servers returns the kube-apiservers with their machines.
 func (k Dependents) servers() iter.Seq2[KubeMachine, KubeServer] {
 	return func(yield func(KubeMachine, KubeServer) bool) {
 		for _, m := range k.Machines {
-			for _, s := range m.Servers.Value {
+			for _, s := range m.found() {
 				if !yield(m, s) {
 					return
 				}
@@ -131,11 +138,11 @@ func (k Dependents) servers() iter.Seq2[KubeMachine, KubeServer] {
 }
 
 func (k Dependents) unread() []KubeMachine {
-	return slices.DeleteFunc(slices.Clone(k.Machines), func(m KubeMachine) bool { return m.Servers.known() })
+	return slices.DeleteFunc(slices.Clone(k.Machines), func(m KubeMachine) bool { return m.Servers.Known() })
 }
 
 // mayHaveLeases reports whether a kube-apiserver may be writing to the store.
-func (k Dependents) mayHaveLeases() bool { return !k.Store.known() || k.Store.Value.written() }
+func (k Dependents) mayHaveLeases() bool { return !k.Store.Known() || k.Store.Is(StoreUse.written) }
 
 // Cautions are the warnings for an operation that Allow permits: what is unknown, and what the layout makes unavoidable.
 func (k Dependents) Cautions(op Operation) (all Findings) {
@@ -143,11 +150,11 @@ func (k Dependents) Cautions(op Operation) (all Findings) {
 	warn := func(where, text string) { all = append(all, Finding{Where: where, What: text, Warning: true}) }
 	for _, m := range k.Machines {
 		changesCA := op.Action == SwitchCA || op.Action == DropCA
-		expected := m.Listed || len(m.Unmanaged.Value) > 0
+		expected := m.Listed || m.Unmanaged.Is(func(all []Unmanaged) bool { return len(all) > 0 })
 		switch {
-		case m.Servers.State == Failed:
-			warn(m.Name, "it is not known whether its kube-apiserver works, and which members it uses: "+m.Servers.Error)
-		case changesCA && expected && len(m.Servers.Value) == 0:
+		case m.Servers.Failed():
+			warn(m.Name, "it is not known whether its kube-apiserver works, and which members it uses: "+m.Servers.Reason())
+		case changesCA && expected && len(m.found()) == 0:
 			warn(m.Name, "muster has found no kube-apiserver here that it can restart or verify; check it yourself")
 		}
 	}
@@ -158,8 +165,8 @@ func (k Dependents) Cautions(op Operation) (all Findings) {
 		case op.Action != Interrupt:
 		case s.Obstacle != "":
 			warn(m.Name, "the kube-apiserver could not connect to a member again: "+s.Obstacle)
-		case s.Health.State != Present:
-			warn(m.Name, "the kube-apiserver is not ready: "+s.Health.Error)
+		case !s.Health.Present():
+			warn(m.Name, "the kube-apiserver is not ready: "+s.Health.Reason())
 		}
 	}
 	return all

@@ -8,31 +8,10 @@ import (
 
 	"muster/kvserver/report"
 	"muster/provision/archive"
-	"muster/provision/internal/catalog"
-	"muster/provision/snapshot"
+	"muster/provision/base/reading"
 )
 
 var now = time.Date(2026, 12, 18, 14, 0, 0, 0, time.UTC)
-
-// healthy returns a cluster with the hosts a, b, c and so on.
-func healthy(n int) Observation {
-	year := now.AddDate(1, 0, 0)
-	o := Observation{Now: now, Listed: true, Workstation: Workstation{
-		PKIDir: "pki", CAs: []string{"ca"}, CAExpires: year, ClientExpires: year, CanSign: true, ClusterID: "c1", Lineage: upTo(90), Revision: 90,
-	}}
-	for i := range n {
-		name := string(rune('a' + i))
-		url := "https://" + name + ":2380"
-		o.Voters = append(o.Voters, Voter{name, url, true})
-		o.Hosts = append(o.Hosts, Host{
-			Name: name, DataDir: "/data", PeerURL: url, InstalledPeerURL: url, Unit: "musterd.service", UnitState: "active", Start: "start",
-			Installed: true, Started: true, Running: true, ClusterID: "c1", MemberID: name, CA: "ca", CertificatesExpire: year, CAExpires: year,
-			HasData: true, MemberFile: fmt.Sprintf(`{"cluster": "c1", "name": %q}`, name), Free: 10 << 30, DiskBytes: 20 << 30,
-			Member: Member{Serves: true, ID: name, ClusterID: "c1", Revision: 100, InUse: 1 << 20, Quota: 2 << 30, Lineage: upTo(100), Hash: "1"},
-		})
-	}
-	return o
-}
 
 // upTo returns the lineage of a cluster with one term, in which each entry is a write.
 func upTo(revision int64) report.Lineage {
@@ -48,81 +27,15 @@ func spanOf(name string, l report.Lineage) archive.Span {
 	return archive.Span{Cluster: "c1", History: name, Index: l.Tip().Last, Revision: l.Tip().Revision, Lineage: text(l)}
 }
 
-func holds(l report.Lineage) func(*Host) {
-	return func(h *Host) {
-		h.Data = &report.Data{Cluster: "c1", Member: h.Name, Term: l.Tip().Number, Index: l.Tip().Last, Voters: 3, Votes: true, Lineage: text(l), Replayed: text(l)}
-	}
+func has(memberFile string) func(*machine) {
+	return func(h *machine) { exits()(h); h.MemberFile = memberFile }
 }
 
-// setBackTo lets a member reach revision 100 again, with other writes.
-func setBackTo(revision int64) func(*Host) {
-	return func(h *Host) {
-		h.Member.Lineage = upTo(revision)
-		h.Member.Lineage.Terms = append(h.Member.Lineage.Terms, report.Term{Number: 3, ID: 3, First: uint64(revision) + 1, Last: 101, Revision: 100})
-	}
-}
-
-type accident func(*Observation)
-
-func onWorkstation(saved snapshot.Manifest) catalog.Catalog {
-	return catalog.Catalog{}.With(catalog.Local, []catalog.Entry{catalog.OfSnapshot(saved)}, nil)
-}
-
-func saves(path string) accident {
-	return func(o *Observation) { o.Snapshots = onWorkstation(snapshot.Manifest{Path: path}) }
-}
-
-// on changes the hosts whose names are in a text.
-func on(names string, change func(*Host)) accident {
-	return func(o *Observation) {
-		for i := range o.Hosts {
-			if strings.Contains(names, o.Hosts[i].Name) {
-				change(&o.Hosts[i])
-			}
-		}
-	}
-}
-
-func waits(h *Host) { h.Member = Member{Problem: "no leader", Leaderless: true} }
-
-func exits(lines ...string) func(*Host) {
-	return func(h *Host) { waits(h); h.Running, h.UnitState, h.Log = false, "activating", lines }
-}
-
-func stops(h *Host)    { waits(h); h.Started, h.Running, h.UnitState = false, false, "inactive" }
-func empties(h *Host)  { exits()(h); h.HasData, h.MemberFile = false, "" }
-func vanishes(h *Host) { *h = Host{Name: h.Name, Unreachable: "no route"} }
-func isNew(h *Host) {
-	*h = Host{Name: h.Name, PeerURL: "https://new", Member: Member{Problem: "no process"}}
-}
-
-func has(memberFile string) func(*Host) {
-	return func(h *Host) { exits()(h); h.MemberFile = memberFile }
-}
-
-func forks(own, common int) func(*Host) {
+func forks(own, common int) func(*machine) {
 	return has(fmt.Sprintf(`{"diverged": {"own": {"revision": %d}, "commonRevision": %d}}`, own, common))
 }
 
-func alarm(kind, id string) accident {
-	return on("abc", func(h *Host) { h.Member.Alarms = []Alarm{{kind, id}} })
-}
-
-func backup(change func(*Backup)) accident {
-	return func(o *Observation) {
-		o.Backup = &Backup{Every: 10 * time.Second, Complete: now.Add(-10 * time.Second), Verified: now.Add(-20 * time.Hour), Started: now.Add(-time.Hour), Spans: []archive.Span{spanOf("c1", upTo(90))}}
-		if change(o.Backup); o.Backup.ReadError != "" {
-			o.Backup.Spans = nil
-		}
-	}
-}
-
 func losesSnapshots(b *Backup) { b.Spans[0].Remains = true }
-func forgets(w *Workstation)   { w.ClusterID, w.Lineage, w.Revision = "", report.Lineage{}, 0 }
-
-func workstation(change func(*Workstation)) accident {
-	return func(o *Observation) { change(&o.Workstation) }
-}
 
 func summary(all Findings) string {
 	var lines []string
@@ -145,27 +58,30 @@ func summary(all Findings) string {
 func TestFindings(t *testing.T) {
 	const damage = "error: /data/member.json: the file is damaged: its checksum does not match (reason=damaged)"
 	yesterday := now.AddDate(0, 0, -1)
-	expire := func(h *Host) { waits(h); h.CertificatesExpire = yesterday }
-	move := func(h *Host) { h.PeerURL = "https://moved-" + h.Name }
-	oldUnit := func(h *Host) {
+	expire := func(h *machine) { waits(h); h.CertificatesExpire = yesterday }
+	move := func(h *machine) { h.PeerURL = "https://moved-" + h.Name }
+	oldUnit := func(h *machine) {
 		exits("error: bind: cannot assign requested address")(h)
 		h.InstalledPeerURL = "https://old-" + h.Name
 	}
-	restored := func(h *Host) { waits(h); h.ClusterID, h.MemberFile, h.Replaces = "c2", "", []string{"c1"} }
+	restored := func(h *machine) { waits(h); h.ClusterID, h.MemberFile, h.Replaces = "c2", "", []string{"c1"} }
 	for name, c := range map[string]struct {
 		size      int
 		accidents []accident
 		want      string
 	}{
 		"healthy":         {3, nil, ""},
-		"never installed": {3, []accident{on("abc", isNew), workstation(func(w *Workstation) { *w = Workstation{} })}, "cluster not-installed: apply"},
+		"never installed": {3, []accident{on("abc", isNew), forgets}, "cluster not-installed: apply"},
 		"one host down":   {3, []accident{on("c", vanishes)}, "c host-unreachable: status (machine)"},
 		"two hosts down": {3, []accident{on("a", waits), on("bc", vanishes)},
 			"b host-unreachable: status (machine); c host-unreachable: status (machine); cluster majority-lost: status (machine)"},
 		"stopped":             {3, []accident{on("c", stops)}, "c member-stopped: apply"},
 		"stopped and emptied": {3, []accident{on("a", waits), on("b", stops), on("c", empties)}, "b member-stopped: exec b -- start; c member-emptied: replace c (earlier-fix)"},
 		"two of five lost":    {5, []accident{on("b", empties), on("c", isNew)}, "b member-emptied: replace b c; c member-emptied: replace b c"},
-		"a host is added":     {3, []accident{func(o *Observation) { o.Hosts = append(o.Hosts, Host{Name: "d"}) }}, "cluster members-differ: apply"},
+		"a host is added": {3, []accident{func(o *scenario) {
+			o.machines = append(o.machines, machine{Host: Host{Name: "d"}})
+			hasNoProcess(&o.machines[3])
+		}}, "cluster members-differ: apply"},
 
 		"damaged": {
 			3, []accident{on("c", exits("Started", damage, "hint: replace this member", "Main process exited"))}, "c member-damaged: replace c",
@@ -178,7 +94,7 @@ func TestFindings(t *testing.T) {
 		"has run since":            {3, []accident{on("c", exits(damage, "ready to serve client requests"))}, "c member-failing: logs c (inspection)"},
 		"cloned":                   {3, []accident{on("c", has(`{"name": "a"}`))}, "c member-foreign: replace c"},
 		"of a replaced cluster":    {3, []accident{on("c", has(`{"replaced": true}`))}, "c member-foreign: replace c"},
-		"disk not mounted":         {3, []accident{on("c", empties), on("c", func(h *Host) { h.MissingMount = "/data" })}, "c disk-unmounted: status (disk)"},
+		"disk not mounted":         {3, []accident{on("c", empties), on("c", func(h *machine) { h.MissingMount = "/data" })}, "c disk-unmounted: status (disk)"},
 
 		"majority emptied":  {3, []accident{on("a", waits), on("bc", empties)}, "cluster majority-lost: recover blocks"},
 		"majority replaced": {3, []accident{on("a", waits), on("bc", isNew)}, "cluster majority-lost: recover blocks"},
@@ -187,90 +103,90 @@ func TestFindings(t *testing.T) {
 		"only member emptied":   {1, []accident{on("a", empties)}, "cluster data-lost: restore FILE (snapshot) blocks"},
 		"all lost, with backup": {3, []accident{on("abc", isNew), backup(func(*Backup) {})}, "cluster data-lost: restore blocks"},
 		"only a clone is left":  {3, []accident{on("ab", empties), on("c", has(`{"cluster": "c1", "name": "a"}`))}, "cluster majority-lost: recover blocks"},
-		"all lost, store down": {3, []accident{on("abc", empties), backup(func(b *Backup) { b.ReadError = "connection refused" })},
+		"all lost, store down": {3, []accident{on("abc", empties), backup(func(*Backup) {}), storeIsDown},
 			"cluster data-lost: restore (backup-store) blocks"},
-		"majority emptied, store down": {3, []accident{on("a", waits), on("bc", empties), backup(func(b *Backup) { b.ReadError = "connection refused" })},
+		"majority emptied, store down": {3, []accident{on("a", waits), on("bc", empties), backup(func(*Backup) {}), storeIsDown},
 			"cluster majority-lost: recover (backup-store) blocks"},
-		"majority moved, store down": {3, []accident{on("abc", waits), on("bc", move), backup(func(b *Backup) { b.ReadError = "connection refused" })},
+		"majority moved, store down": {3, []accident{on("abc", waits), on("bc", move), backup(func(*Backup) {}), storeIsDown},
 			"cluster address-changed: recover (backup-store) blocks"},
 		"all lost, backup unusable": {3, []accident{on("abc", empties), backup(func(b *Backup) { b.Spans = nil }), saves("s.db")},
 			"cluster data-lost: restore s.db blocks"},
-		"all lost, backup without snapshot": {3, []accident{on("abc", isNew), backup(losesSnapshots), workstation(forgets)},
+		"all lost, backup without snapshot": {3, []accident{on("abc", isNew), backup(losesSnapshots), forgets},
 			"cluster data-lost: restore FILE (snapshot) blocks"},
-		"reset, backup without snapshot": {3, []accident{on("abc", isNew), backup(losesSnapshots), workstation(forgets),
-			workstation(func(w *Workstation) { w.Deleted = now })}, "cluster not-installed: apply"},
-		"created again beside a backup without snapshot": {1, []accident{backup(losesSnapshots), workstation(forgets),
-			on("a", func(h *Host) { h.Member.Lineage.ID = 2 })}, ""},
+		"reset, backup without snapshot": {3, []accident{on("abc", isNew), backup(losesSnapshots), forgets,
+			func(o *scenario) { o.ledger.Deleted = now }}, "cluster not-installed: apply"},
+		"created again beside a backup without snapshot": {1, []accident{backup(losesSnapshots), forgets,
+			on("a", func(h *machine) { h.history.Lineage.ID = 2 })}, ""},
 		"all lost, with snapshot": {1, []accident{on("a", empties), saves("my backups/s.db")},
 			"cluster data-lost: restore 'my backups/s.db' blocks"},
-		"restore interrupted": {3, []accident{on("abc", empties), on("a", func(h *Host) { h.Interrupted = Command{Verb: Restore} })}, "cluster interrupted: restore"},
+		"restore interrupted": {3, []accident{on("abc", empties), on("a", func(h *machine) { h.Interrupted = Command{Verb: Restore} })}, "cluster interrupted: restore"},
 
 		"both sides have writes": {3, []accident{on("c", forks(80, 70))}, "c history-differs: recover --from c (choice) blocks"},
 		"only the stopped side":  {3, []accident{on("c", forks(120, 100))}, "c history-differs: recover --from c blocks"},
 		"only the cluster":       {3, []accident{on("c", forks(70, 70))}, "c member-foreign: replace c"},
-		"two histories serve":    {3, []accident{on("c", func(h *Host) { h.Member.Lineage.ID = 2 })}, "cluster history-differs: recover --from a (choice) blocks"},
+		"two histories serve":    {3, []accident{on("c", func(h *machine) { h.history.Lineage.ID = 2 })}, "cluster history-differs: recover --from a (choice) blocks"},
 		"set back":               {1, []accident{on("a", setBackTo(50))}, "cluster set-back: recover --from a (choice) blocks"},
 		"set back, nothing lost": {1, []accident{on("a", setBackTo(90))}, ""},
 		"set back, store down": {1, []accident{
 			on("a", setBackTo(50)),
-			backup(func(b *Backup) { b.Complete, b.Failed, b.ReadError = time.Time{}, true, "connection refused" }),
+			backup(func(b *Backup) { b.Complete, b.Failed = time.Time{}, true }), storeIsDown,
 		}, "cluster set-back: status (backup-store) blocks; cluster backup-broken: logs (backup-store)"},
 		"set back, by the backup": {1, []accident{on("a", setBackTo(87)), backup(func(b *Backup) { b.Missing = 3 })}, "cluster set-back: restore --history c1 (choice) blocks"},
 		"images from different moments": {3, []accident{on("ab", setBackTo(50)), on("c", forks(60, 50)), on("c", holds(upTo(60))), backup(func(*Backup) {})},
 			"c history-differs: restore --history c1 (choice) blocks"},
 		"the backup is ahead of the last copy": {3, []accident{on("a", waits), on("a", holds(upTo(60))), on("bc", empties), backup(func(*Backup) {})},
 			"cluster majority-lost: restore --history c1 blocks"},
-		"no store can be opened": {1, []accident{on("a", exits(damage)), on("a", func(h *Host) { h.Data = &report.Data{Problem: "open the store"} })},
+		"no store can be opened": {1, []accident{on("a", exits(damage)), on("a", func(h *machine) { h.Data = reading.Value(Data{Found: &report.Data{Problem: "open the store"}}) })},
 			"cluster data-lost: restore FILE (snapshot) blocks"},
-		"emptied while it runs":      {3, []accident{on("c", func(h *Host) { h.GuardRefuses = true })}, "c member-emptied: replace c"},
-		"all emptied while they run": {3, []accident{on("abc", func(h *Host) { h.HasData = false })}, "cluster majority-lost: recover --from a blocks"},
-		"an old inventory": {3, []accident{on("c", empties), func(o *Observation) { o.Outsiders, o.OldInventory = []string{"c"}, true }},
+		"emptied while it runs":      {3, []accident{on("c", func(h *machine) { h.GuardRefuses = true })}, "c member-emptied: replace c"},
+		"all emptied while they run": {3, []accident{on("abc", func(h *machine) { h.HasData = false })}, "cluster majority-lost: recover --from a blocks"},
+		"an old inventory": {3, []accident{on("c", empties), unlisted("c", true)},
 			"cluster members-differ: status (inventory) blocks"},
-		"set back before a restore": {1, []accident{workstation(func(w *Workstation) { w.ClusterID, w.Replaced = "c2", []string{"c1"} })}, "cluster set-back: recover --from a (choice) blocks"},
-		"created again elsewhere":   {1, []accident{on("a", func(h *Host) { h.Member.Lineage.ID, h.Member.Revision = 2, 5 })}, ""},
-		"keys differ":               {3, []accident{on("a", func(h *Host) { h.Member.Hash = "2" })}, "a data-differs: replace a"},
-		"damaged value":             {3, []accident{on("a", func(h *Host) { h.Member.Damage = "k" })}, "a data-differs: replace a"},
-		"damaged value, alone":      {1, []accident{on("a", func(h *Host) { h.Member.Damage = "k" })}, "a data-differs: status (inspection)"},
-		"keys differ, no majority":  {2, []accident{on("a", func(h *Host) { h.Member.Hash = "2" })}, "cluster data-differs: recover --from a (choice) blocks"},
-		"keys not compared":         {3, []accident{on("b", func(h *Host) { h.Member.HashError = "timeout" })}, "b not-compared: status (inspection)"},
-		"left behind":               {1, []accident{func(o *Observation) { o.LeftBehind = []LeftBehind{{"b", "https://b", "c0"}} }}, "cluster left-behind: status (shutdown)"},
+		"set back before a restore": {1, []accident{func(o *scenario) { o.ledger.ClusterID, o.ledger.Replaced = "c2", []string{"c1"} }}, "cluster set-back: recover --from a (choice) blocks"},
+		"created again elsewhere":   {1, []accident{on("a", func(h *machine) { h.history.Lineage.ID, h.answer.View.Revision = 2, 5 })}, ""},
+		"keys differ":               {3, []accident{on("a", func(h *machine) { h.Hash = reading.Value("2") })}, "a data-differs: replace a"},
+		"damaged value":             {3, []accident{on("a", func(h *machine) { h.condition.Damage = "k" })}, "a data-differs: replace a"},
+		"damaged value, alone":      {1, []accident{on("a", func(h *machine) { h.condition.Damage = "k" })}, "a data-differs: status (inspection)"},
+		"keys differ, no majority":  {2, []accident{on("a", func(h *machine) { h.Hash = reading.Value("2") })}, "cluster data-differs: recover --from a (choice) blocks"},
+		"keys not compared":         {3, []accident{on("b", func(h *machine) { fail(&h.Hash) })}, "b not-compared: status (inspection)"},
+		"left behind":               {1, []accident{func(o *scenario) { o.Former = []FormerMember{{"b", "https://b", "c0", reading.Value(true)}} }}, "cluster left-behind: status (shutdown)"},
 
-		"CORRUPT":              {3, []accident{alarm("CORRUPT", "b")}, "b data-differs: replace b"},
-		"quota full":           {3, []accident{alarm("NOSPACE", "b"), on("abc", func(h *Host) { h.Member.InUse = h.Member.Quota })}, "b no-space: ctl -- alarm disarm (quota)"},
-		"quota at 79 %":        {3, []accident{on("abc", func(h *Host) { h.Member.InUse, h.Member.Quota = 799, 1000 })}, ""},
-		"quota at 80 %":        {3, []accident{on("abc", func(h *Host) { h.Member.InUse, h.Member.Quota = 800, 1000 })}, "cluster quota-almost-full: status (quota) warning"},
-		"etcd with free pages": {3, []accident{alarm("NOSPACE", "b"), on("c", func(h *Host) { h.Member.FileSize = h.Member.Quota })}, "b no-space: ctl -- defrag --command-timeout=30m"},
-		"etcd's file at 90 %":  {3, []accident{on("c", func(h *Host) { h.Member.FileSize = h.Member.Quota / 10 * 9 })}, "cluster quota-almost-full: status (quota) warning"},
-		"slow majority":        {3, []accident{on("abc", func(h *Host) { h.Member.QuorumTime = 470 * time.Millisecond })}, "cluster slow-network: doctor (network) warning"},
-		"between crashes":      {3, []accident{on("c", func(h *Host) { h.Run.Crashes = 3 })}, "c member-restarted: logs c (inspection)"},
-		"space again":          {3, []accident{alarm("NOSPACE", "b")}, "b no-space: ctl -- alarm disarm"},
-		"disk almost full":     {3, []accident{on("b", func(h *Host) { h.Free = 1 << 20 })}, "b disk-full: status (disk-space) warning"},
-		"disk full and emptied": {1, []accident{on("a", empties), on("a", func(h *Host) { h.Free = 0 })},
+		"CORRUPT":              {3, []accident{alarm("CORRUPT", 0xb)}, "b data-differs: replace b"},
+		"quota full":           {3, []accident{alarm("NOSPACE", 0xb), on("abc", func(h *machine) { h.answer.View.DBInUse = h.answer.View.Quota })}, "b no-space: ctl -- alarm disarm (quota)"},
+		"quota at 79 %":        {3, []accident{on("abc", func(h *machine) { h.answer.View.DBInUse, h.answer.View.Quota = 799, 1000 })}, ""},
+		"quota at 80 %":        {3, []accident{on("abc", func(h *machine) { h.answer.View.DBInUse, h.answer.View.Quota = 800, 1000 })}, "cluster quota-almost-full: status (quota) warning"},
+		"etcd with free pages": {3, []accident{alarm("NOSPACE", 0xb), on("c", etcdFile(100))}, "b no-space: ctl -- defrag --command-timeout=30m"},
+		"etcd's file at 90 %":  {3, []accident{on("c", etcdFile(90))}, "cluster quota-almost-full: status (quota) warning"},
+		"slow majority":        {3, []accident{on("abc", func(h *machine) { h.answer.QuorumTime = 470 * time.Millisecond })}, "cluster slow-network: doctor (network) warning"},
+		"between crashes":      {3, []accident{on("c", func(h *machine) { h.log.Run.Crashes = 3 })}, "c member-restarted: logs c (inspection)"},
+		"space again":          {3, []accident{alarm("NOSPACE", 0xb)}, "b no-space: ctl -- alarm disarm"},
+		"disk almost full":     {3, []accident{on("b", func(h *machine) { h.Free = 1 << 20 })}, "b disk-full: status (disk-space) warning"},
+		"disk full and emptied": {1, []accident{on("a", empties), on("a", func(h *machine) { h.Free = 0 })},
 			"a disk-full: status (disk-space); cluster data-lost: restore FILE (snapshot) blocks"},
-		"unmounted during a restore": {1, []accident{on("a", empties), on("a", func(h *Host) { h.MissingMount, h.Interrupted = "/data", Command{Verb: Restore} })},
+		"unmounted during a restore": {1, []accident{on("a", empties), on("a", func(h *machine) { h.MissingMount, h.Interrupted = "/data", Command{Verb: Restore} })},
 			"a disk-unmounted: status (disk); cluster interrupted: restore"},
-		"disk full": {3, []accident{on("b", exits("error: no space left on device")), on("b", func(h *Host) { h.Free = 0 })}, "b disk-full: status (disk-space)"},
+		"disk full": {3, []accident{on("b", exits("error: no space left on device")), on("b", func(h *machine) { h.Free = 0 })}, "b disk-full: status (disk-space)"},
 
 		"expired":                    {3, []accident{on("abc", expire)}, "cluster certificates-expired: certs renew"},
-		"expired on the workstation": {3, []accident{workstation(func(w *Workstation) { w.ClientExpires = yesterday })}, "cluster certificates-expired: certs renew"},
-		"expired, no CA key":         {3, []accident{on("abc", expire), workstation(func(w *Workstation) { w.CanSign = false })}, "cluster certificates-expired: certs rotate-ca"},
+		"expired on the workstation": {3, []accident{certificates(func(w *CertificateDir) { w.ClientExpires = yesterday })}, "cluster certificates-expired: certs renew"},
+		"expired, no CA key":         {3, []accident{on("abc", expire), certificates(func(w *CertificateDir) { w.CanSign = false })}, "cluster certificates-expired: certs rotate-ca"},
 		"expired and stopped":        {1, []accident{on("a", expire), on("a", stops)}, "a member-stopped: apply; cluster certificates-expired: certs renew"},
-		"emptied, no CA key": {3, []accident{on("c", empties), workstation(func(w *Workstation) { w.NeedsKey = true })},
+		"emptied, no CA key": {3, []accident{on("c", empties), certificates(func(w *CertificateDir) { w.NeedsKey = true })},
 			"cluster ca-key-missing: certs rotate-ca; c member-emptied: replace c"},
-		"CA expired":   {3, []accident{on("abc", expire), workstation(func(w *Workstation) { w.CAExpires = yesterday })}, "cluster certificates-expired: certs rotate-ca"},
-		"pki missing":  {3, []accident{workstation(func(w *Workstation) { w.PKIError = "no such file" })}, "cluster pki-missing: certs recover"},
-		"pki outdated": {3, []accident{workstation(func(w *Workstation) { w.CAs = []string{"old"} })}, "cluster pki-outdated: certs recover (pki)"},
-		"pki from the middle of a rotation": {3, []accident{on("abc", waits), func(o *Observation) {
-			o.Listed, o.Workstation.Outdated, o.Workstation.OutdatedHint = false, "pki is outdated", "git pull, or run muster certs recover"
+		"CA expired":   {3, []accident{on("abc", expire), certificates(func(w *CertificateDir) { w.CAExpires = yesterday })}, "cluster certificates-expired: certs rotate-ca"},
+		"pki missing":  {3, []accident{func(o *scenario) { fail(&o.Certificates) }}, "cluster pki-missing: certs recover"},
+		"pki outdated": {3, []accident{certificates(func(w *CertificateDir) { w.CAs = []string{"old"} })}, "cluster pki-outdated: certs recover (pki)"},
+		"pki from the middle of a rotation": {3, []accident{on("abc", waits), func(o *scenario) {
+			o.voters, o.dir.Outdated, o.dir.OutdatedHint = nil, "pki is outdated", "git pull, or run muster certs recover"
 		}}, "cluster pki-outdated: certs recover (pki)"},
 
 		"one new address":   {3, []accident{on("c", move)}, "c address-changed: apply"},
 		"all addresses new": {3, []accident{on("abc", exits()), on("abc", move)}, "cluster address-changed: recover blocks"},
 		"address gone":      {3, []accident{on("c", exits("error: bind: cannot assign requested address"))}, "c address-changed: status (inventory)"},
-		"port closed":       {3, []accident{on("c", waits), on("a", func(h *Host) { h.Closed = []string{"c"} })}, "a -> c port-closed: status (network)"},
-		"clock":             {3, []accident{on("c", func(h *Host) { h.ClockOffset = time.Hour })}, "c clock-differs: status (clock) warning"},
+		"port closed":       {3, []accident{on("c", waits), on("a", closed(Route{}, "c"))}, "a -> c port-closed: status (network)"},
+		"clock":             {3, []accident{on("c", func(h *machine) { h.Clock.Offset = time.Hour })}, "c clock-differs: status (clock) warning"},
 
-		"move interrupted before the reload": {1, []accident{on("a", exits("error: bind: cannot assign requested address")), on("a", func(h *Host) { h.NeedsReload = true })},
+		"move interrupted before the reload": {1, []accident{on("a", exits("error: bind: cannot assign requested address")), on("a", func(h *machine) { h.NeedsReload = true })},
 			"a member-failing: apply"},
 		"set back to before a move": {3, []accident{on("c", oldUnit)}, "c address-changed: apply"},
 		"majority set back to before a recovery at new addresses": {3, []accident{on("a", restored), on("bc", oldUnit)},
@@ -294,13 +210,9 @@ func TestFindings(t *testing.T) {
 		"upload failed":             {3, []accident{sent(90*time.Minute, "403")}, "cluster backup-broken: apply (backup-store) warning"},
 		"upload fails for long":     {3, []accident{sent(3*time.Hour, "403")}, "cluster backup-broken: apply (backup-store)"},
 		"no upload was tried":       {3, []accident{sent(3*time.Hour, "")}, "cluster backup-broken: apply"},
-		"scheduled snapshot failed": {3, []accident{on("b", func(h *Host) { h.SnapshotLog = "journalctl" })}, "b backup-broken: exec b -- journalctl (inspection)"},
+		"scheduled snapshot failed": {3, []accident{on("b", func(h *machine) { h.SnapshotLog = reading.Value("journalctl") })}, "b backup-broken: exec b -- journalctl (inspection)"},
 	} {
-		o := healthy(c.size)
-		for _, happen := range c.accidents {
-			happen(&o)
-		}
-		found := Of(o)
+		found := Of(after(c.size, c.accidents...))
 		if got := summary(found); got != c.want {
 			t.Errorf("%s:\n got %s\nwant %s", name, got, c.want)
 		}
@@ -310,11 +222,4 @@ func TestFindings(t *testing.T) {
 			}
 		}
 	}
-}
-
-// sent is the newest hourly snapshot of an etcd in its backup location.
-func sent(age time.Duration, failure string) accident {
-	return backup(func(b *Backup) {
-		*b = Backup{Periodic: true, Every: time.Hour, Complete: now.Add(-age), Error: failure}
-	})
 }

@@ -26,9 +26,13 @@ type Pressure struct {
 func bytesText(n int64) string { return humanize.IBytes(uint64(n)) }
 
 // diskPressure warns 3% of the disk before the kubelet evicts. A host deletes its older snapshots before that.
-func (d *diagnosis) diskPressure() {
-	for _, h := range d.hosts {
-		for _, p := range h.Surroundings.Pressure {
+func diskPressure(c *cluster) (found Findings) {
+	for _, h := range c.hosts {
+		around, ok := h.Environment.Get()
+		if !ok {
+			continue
+		}
+		for _, p := range around.Pressure {
 			if p.Disk.Free >= p.EvictsBelow+p.Disk.Size*3/100 {
 				continue
 			}
@@ -37,31 +41,33 @@ func (d *diagnosis) diskPressure() {
 			if len(p.Kept) > 0 {
 				what += "; muster keeps there " + strings.Join(p.Kept, ", ")
 			}
-			d.add(Finding{
+			found = append(found, Finding{
 				Where: h.Name, Code: DiskPressure, Warning: true, Needs: DiskSpace, Next: status,
 				What: what, Remedy: "delete files that you no longer need, or enlarge the disk",
 			})
 		}
 	}
+	return found
 }
 
 // snapshotRoom needs room for two snapshots, because the last one is deleted only after the next is complete.
-func (d *diagnosis) snapshotRoom() {
+func snapshotRoom(c *cluster) (found Findings) {
 	var size int64
-	for _, h := range d.hosts {
-		size = max(size, h.Member.InUse, h.Member.FileSize)
+	for _, db := range databases(c) {
+		size = max(size, db.Counted())
 	}
-	for _, h := range d.only(func(h host) bool { return size > 0 && h.Surroundings.SnapshotRoom != nil }) {
-		room := h.Surroundings.SnapshotRoom
-		_, isFull := d.found.With(DiskFull, SystemDiskFull).About(h.Name)
-		if isFull || room.Fitting(size, h.Surroundings.SnapshotBytes) >= 2 {
+	for _, h := range c.hosts {
+		around, ok := h.Environment.Get()
+		room := around.SnapshotRoom
+		if !ok || room == nil || size == 0 || room.Fitting(size, around.SnapshotBytes) >= 2 {
 			continue
 		}
-		d.add(Finding{
+		found = append(found, Finding{
 			Where: h.Name, Code: NoSnapshotRoom, Warning: true, Needs: DiskSpace, Next: status,
 			What: fmt.Sprintf("%s has no room for the scheduled snapshots: each needs %s, the disk has %s free, and %s must stay free",
 				room.Dir, bytesText(size), bytesText(room.Free), bytesText(room.MustStay(size))),
 			Remedy: "free disk space, or set backup.directory to a larger disk",
 		})
 	}
+	return found
 }

@@ -5,20 +5,21 @@ import (
 	"testing"
 
 	"muster/pki"
+	"muster/provision/base/reading"
 	"muster/provision/onhost/diskroom"
 )
 
 func TestWarningsOfDisksAndKeys(t *testing.T) {
 	const gib = 1 << 30
-	pressure := func(free int64) Surroundings {
+	pressure := func(free int64) HostEnvironment {
 		disk := diskroom.Disk{Mount: "/", Size: 100 * gib, Free: free * gib}
-		return Surroundings{Pressure: []Pressure{{Disk: disk, EvictsBelow: 15 * gib, Kept: []string{"2 GiB that were moved aside"}}}}
+		return HostEnvironment{Pressure: []Pressure{{Disk: disk, EvictsBelow: 15 * gib, Kept: []string{"2 GiB that were moved aside"}}}}
 	}
-	room := func(free int64) Surroundings {
-		return Surroundings{SnapshotRoom: &SnapshotRoom{Room: diskroom.Room{Free: free * gib, Floor: 20 * gib}, Dir: "/var/backups"}}
+	room := func(free int64) HostEnvironment {
+		return HostEnvironment{SnapshotRoom: &SnapshotRoom{Room: diskroom.Room{Free: free * gib, Floor: 20 * gib}, Dir: "/var/backups"}}
 	}
 	for name, c := range map[string]struct {
-		around Surroundings
+		around HostEnvironment
 		copies []pki.Copy
 		want   string
 	}{
@@ -29,13 +30,11 @@ func TestWarningsOfDisksAndKeys(t *testing.T) {
 		"a restricted key":     {copies: []pki.Copy{{Path: "clients/monitoring/prometheus.crt"}}},
 		"a key for all data":   {copies: []pki.Copy{{Path: "clients/prometheus.crt", OpensData: true}}, want: "can read and delete all data"},
 	} {
-		hosts := []Host{{Name: "a", Surroundings: c.around, Member: Member{InUse: gib}}}
-		d := newDiagnosis(Observation{Hosts: hosts, Workstation: Workstation{Copies: c.copies}})
-		d.diskPressure()
-		d.snapshotRoom()
-		d.handedOutKeys()
-		if c.want == "" && len(d.found) > 0 || c.want != "" && (len(d.found) != 1 || !strings.Contains(d.found[0].What, c.want)) {
-			t.Errorf("%s: %+v", name, d.found)
+		found := Of(after(1, func(s *scenario) {
+			s.Exports, s.machines[0].around, s.machines[0].answer.View.DBInUse = reading.Value(c.copies), c.around, gib
+		}))
+		if c.want == "" && len(found) > 0 || c.want != "" && (len(found) != 1 || !strings.Contains(found[0].What, c.want)) {
+			t.Errorf("%s: %+v", name, found)
 		}
 	}
 }

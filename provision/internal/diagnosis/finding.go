@@ -27,6 +27,10 @@ type Finding struct {
 	Late bool `json:",omitzero"`
 	// Refuses is set for a warning because of which the commands that change hosts refuse Where.
 	Refuses bool `json:",omitzero"`
+
+	// place and failed are for evaluate. failed is set for a finding that consists of a failed reading.
+	place  place
+	failed *FailedRead
 }
 
 // Cluster is the place of a finding that is not about one host.
@@ -93,4 +97,8 @@ func (all Findings) first(is func(Finding) bool) (Finding, bool) {
 		return all[at], true
 	}
 	return Finding{}, false
+}
+
+func (all Findings) has(codes ...Code) bool {
+	return slices.ContainsFunc(all, func(f Finding) bool { return slices.Contains(codes, f.Code) })
 }

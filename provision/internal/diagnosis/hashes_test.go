@@ -4,13 +4,16 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"muster/kvserver/report"
+	"muster/provision/base/reading"
 )
 
 func TestCopyDecidesNoDifference(t *testing.T) {
-	differs := on("a", func(h *Host) { h.Member.Hash = "2" })
-	absent := on("a", func(h *Host) { h.Member.Hash = "" })
-	doubts := on("b", func(h *Host) { h.Member.Undecided = true })
-	copied := func(name string) accident { return on(name, func(h *Host) { h.Member.Copied = true }) }
+	differs := on("a", func(h *machine) { h.Hash = reading.Value("2") })
+	absent := on("a", func(h *machine) { h.Hash = Reading[string]{} })
+	doubts := on("b", func(h *machine) { h.condition.Undecided = true })
+	copied := func(name string) accident { return on(name, func(h *machine) { h.condition.Copied = true }) }
 	for name, c := range map[string]struct {
 		accidents []accident
 		where     string
@@ -37,9 +40,12 @@ func TestBackupThatWasNeverVerified(t *testing.T) {
 		"for long":       {running: 2 * time.Hour, want: true},
 		"metrics unread": {running: 2 * time.Hour, unread: true},
 	} {
-		o := after(3)
-		o.Backup = &Backup{Every: 10 * time.Second, Complete: o.Now, Started: o.Now.Add(-c.running), VerifierUnread: c.unread}
-		found := Of(o).With(BackupBroken)
+		o := healthy(3)
+		o.backup = &Backup{Every: 10 * time.Second, Complete: o.Now, Started: o.Now.Add(-c.running)}
+		if c.unread {
+			fail(&o.machines[1].Metrics)
+		}
+		found := Of(o.evidence()).With(BackupBroken)
 		if got := len(found) == 1 && strings.Contains(found[0].What, "never been verified"); got != c.want {
 			t.Errorf("%s: %+v", name, found)
 		}
@@ -47,12 +53,22 @@ func TestBackupThatWasNeverVerified(t *testing.T) {
 }
 
 func TestSkippedChecksAreWarnings(t *testing.T) {
-	o := after(3)
-	o.Backup = &Backup{Every: 10 * time.Second, Complete: o.Now, Verified: o.Now, Started: o.Now, CheckSkipped: "a: the disk is small"}
-	o.Hosts[1].Member.CheckSkipped = "a hash is late"
+	o := healthy(3)
+	o.backup = &Backup{Every: 10 * time.Second, Complete: o.Now, Verified: o.Now, Started: o.Now, CheckSkipped: "a: the disk is small"}
+	o.machines[1].condition.CheckSkipped = "a hash is late"
 	for code, reason := range map[Code]string{BackupBroken: "the disk is small", NotRead: "a hash is late"} {
-		if found := Of(o).With(code); len(found) != 1 || !found[0].Warning || !strings.Contains(found[0].What, reason) {
+		if found := Of(o.evidence()).With(code); len(found) != 1 || !found[0].Warning || !strings.Contains(found[0].What, reason) {
 			t.Errorf("%s: %+v", code, found)
 		}
+	}
+}
+
+func TestBackupErrorIsThatOfTheLeader(t *testing.T) {
+	e := Evidence{Setup: Setup{BackupTo: "s3://bucket"}, Hosts: []Host{
+		{Condition: reading.Value(report.Condition{Member: "a", Leader: "a", BackupError: "expired", BackupHint: "renew"})},
+		{Condition: reading.Value(report.Condition{Member: "b", Leader: "a", BackupError: "earlier"})},
+	}}
+	if b := e.Backup(); b.Error != "expired" || b.Hint != "renew" {
+		t.Errorf("%+v", b)
 	}
 }

@@ -6,22 +6,23 @@ import (
 	"time"
 
 	"muster/pki"
+	"muster/provision/base/reading"
 )
 
-func installed(i Installation) func(*Host) { return func(h *Host) { h.Installation = i } }
-func around(s Surroundings) func(*Host)    { return func(h *Host) { h.Surroundings = s } }
-func ahead(d time.Duration) func(*Host)    { return func(h *Host) { h.ClockOffset = d } }
+func installed(i Installation) func(*machine) { return func(h *machine) { h.Installation = i } }
+func around(s HostEnvironment) func(*machine) { return func(h *machine) { h.around = s } }
+func ahead(d time.Duration) func(*machine)    { return func(h *machine) { h.Clock.Offset = d } }
 
-func unfit(code Code) func(*Host) {
-	return func(h *Host) { h.Unfit = Findings{{Where: h.Name, Code: code, What: "unfit"}} }
+func unfit(code Code) func(*machine) {
+	return func(h *machine) { h.Unfit = Findings{{Where: h.Name, Code: code, What: "unfit"}} }
 }
 
 func TestIncidentsOnHosts(t *testing.T) {
 	noKeys, noKubelet := installed(Installation{Obstacles: []string{"no keys"}}), installed(Installation{KubeletStopped: true})
-	disks := func(data, root FileSystem) func(*Host) {
-		return func(h *Host) {
+	disks := func(data, root FileSystem) func(*machine) {
+		return func(h *machine) {
 			data.Dir, root.Dir = h.DataDir, "/etc/muster"
-			h.Surroundings.Disks = []FileSystem{data, root}
+			h.around.Disks = []FileSystem{data, root}
 		}
 	}
 	roomy, noInodes := FileSystem{Free: 1 << 40}, FileSystem{Free: 1 << 40, Inodes: new(int64)}
@@ -30,7 +31,7 @@ func TestIncidentsOnHosts(t *testing.T) {
 		want      string
 	}{
 		"runs without its keys":        {[]accident{on("c", noKeys)}, "c would-not-start: apply warning"},
-		"runs without its program":     {[]accident{on("c", around(Surroundings{MissingProgram: "musterd"}))}, "c would-not-start: apply warning"},
+		"runs without its program":     {[]accident{on("c", around(HostEnvironment{MissingProgram: "musterd"}))}, "c would-not-start: apply warning"},
 		"disabled":                     {[]accident{on("c", installed(Installation{Disabled: true}))}, "c would-not-start: apply warning"},
 		"disabled and stopped":         {[]accident{on("c", installed(Installation{Disabled: true})), on("c", stops)}, "c member-stopped: apply"},
 		"exits without its keys":       {[]accident{on("c", noKeys), on("c", exits("error: permission denied"))}, "c cannot-start: apply"},
@@ -39,12 +40,12 @@ func TestIncidentsOnHosts(t *testing.T) {
 		"down without a kubelet":       {[]accident{on("c", noKubelet), on("c", exits())}, "c kubelet-stopped: exec c -- systemctl start kubelet"},
 		"port taken":                   {[]accident{on("c", unfit(PortTaken)), on("c", exits("error: bind"))}, "c port-taken: status (inspection)"},
 		"mode of a key":                {[]accident{on("c", installed(Installation{Differences: []string{"mode"}}))}, "c installation-differs: apply warning"},
-		"copy of the manifest":         {[]accident{on("c", around(Surroundings{Manifests: []string{"/k/m/etcd.bak"}}))}, "c second-manifest: exec c -- 'mv /k/m/etcd.bak /k/etcd.bak.20261218T140000Z' warning"},
-		"starting":                     {[]accident{on("c", waits), on("c", func(h *Host) { h.Starting = true })}, "c member-starting: status (inspection)"},
-		"starved, with slow syncs":     {[]accident{on("c", func(h *Host) { h.Member.Starved, h.Member.Sync = true, time.Second })}, "c slow-processor: exec c -- top -b -n 1 (inspection) warning"},
-		"syncs that only wait":         {[]accident{on("c", func(h *Host) { h.Member.ProcessorWait, h.Member.Sync = time.Second, time.Second })}, "c slow-processor: exec c -- top -b -n 1 (inspection) warning"},
-		"waits, with fast syncs":       {[]accident{on("c", func(h *Host) { h.Member.ProcessorWait, h.Member.Sync = time.Second, time.Millisecond })}, ""},
-		"unknown complaint":            {[]accident{on("c", func(h *Host) { h.Member.Complaint = "out of order" })}, "c member-failing: logs c (inspection)"},
+		"copy of the manifest":         {[]accident{on("c", around(HostEnvironment{Manifests: []string{"/k/m/etcd.bak"}}))}, "c second-manifest: exec c -- 'mv /k/m/etcd.bak /k/etcd.bak.20261218T140000Z' warning"},
+		"starting":                     {[]accident{on("c", waits), on("c", func(h *machine) { h.log.Starting = true })}, "c member-starting: status (inspection)"},
+		"starved, with slow syncs":     {[]accident{on("c", func(h *machine) { syncs(time.Second)(h); h.metrics.Starved = true })}, "c slow-processor: exec c -- top -b -n 1 (inspection) warning"},
+		"syncs that only wait":         {[]accident{on("c", func(h *machine) { syncs(time.Second)(h); h.condition.ProcessorWait = time.Second })}, "c slow-processor: exec c -- top -b -n 1 (inspection) warning"},
+		"waits, with fast syncs":       {[]accident{on("c", func(h *machine) { syncs(time.Millisecond)(h); h.condition.ProcessorWait = time.Second })}, ""},
+		"unknown complaint":            {[]accident{on("c", func(h *machine) { h.answer.View.Errors = []string{"out of order"} })}, "c member-failing: logs c (inspection)"},
 		"full root disk":               {[]accident{on("c", disks(roomy, FileSystem{Free: 1 << 20}))}, "c system-disk-full: status (disk-space) warning"},
 		"no inodes on the root disk":   {[]accident{on("c", disks(roomy, noInodes))}, "c system-disk-full: status (disk-space) warning"},
 		"no inodes for the data":       {[]accident{on("c", disks(noInodes, roomy))}, "c disk-full: status (disk-space) warning"},
@@ -56,11 +57,11 @@ func TestIncidentsOnHosts(t *testing.T) {
 		"clock of the host to start":   {[]accident{on("c", ahead(3*time.Second)), on("c", stops)}, "c clock-differs: status (clock); c member-stopped: apply (earlier-fix)"},
 		"clock, and nothing to repair": {[]accident{on("c", ahead(time.Hour))}, "c clock-differs: status (clock) warning"},
 		"authentication, and Kubernetes": {
-			[]accident{on("a", func(h *Host) { h.Member.Denied = true }), func(o *Observation) { o.APIServers = []APIServer{{NoStore: true, Delivered: true}} }},
+			[]accident{on("a", func(h *machine) { h.answer.Denied = true }), runs(APIServer{NoStore: true, Delivered: true})},
 			"cluster auth-denied: " + strings.TrimPrefix(grantRoot(pki.HealthcheckUser, apiServerUser).String(), "muster ") + " (password)",
 		},
 		"authentication": {
-			[]accident{on("abc", func(h *Host) { h.Member.Denied, h.Member.HashError = true, "permission denied" })},
+			[]accident{on("abc", func(h *machine) { fail(&h.Hash, Denied) })},
 			"cluster auth-denied: " + strings.TrimPrefix(grantRoot(pki.HealthcheckUser).String(), "muster ") + " (password)",
 		},
 	} {
@@ -98,15 +99,15 @@ func TestClocksThatAreRefused(t *testing.T) {
 }
 
 func TestManyGrowthLimitsAreOneCause(t *testing.T) {
-	seen := after(1, on("a", func(h *Host) { h.Member.GrowthLimits = []string{"x", "y", "z"} }))
-	seen.Largest = &Consumer{Name: "x", StoreOldPercent: 90}
+	seen := after(1, on("a", func(h *machine) { h.metrics.GrowthLimits = []string{"x", "y", "z"} }))
+	seen.Largest = reading.Value(Consumer{Name: "x", StoreOldPercent: 90})
 	if f := Of(seen)[0]; !strings.Contains(f.What, "3 prefixes") || !strings.HasSuffix(f.What, "; x; y; z") || !strings.Contains(f.Remedy, "muster ctl -- compact ") {
 		t.Errorf("%+v", f)
 	}
 }
 
 func TestLostNodesOfAStackedClusterAreDeleted(t *testing.T) {
-	found := Of(after(3, on("ab", vanishes), on("c", waits), func(o *Observation) { o.Stacked = true }))
+	found := Of(after(3, on("ab", vanishes), on("c", waits), func(o *scenario) { o.Setup.Stacked = true }))
 	if len(found.With(MajorityLost)) != 1 || len(found.With(HostUnreachable)) != 2 {
 		t.Fatal(summary(found))
 	}

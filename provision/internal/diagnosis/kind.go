@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"slices"
+	"sync"
 	"time"
 )
 
@@ -77,30 +78,32 @@ const (
 	FailsJob
 )
 
-// rule is a check with the kinds of findings that it declares.
-type rule struct {
-	// find is nil for findings that do not come from the table's loop.
-	find func(*diagnosis)
-	// repair marks a rule that is skipped while a command has to rebuild the cluster, or to resume. That
-	// command also puts right whatever else is wrong with the members.
-	repair bool
-	// hiddenBy are the findings after which the rule is skipped.
-	hiddenBy []Code
-	kinds    []Kind
-}
-
 // Kinds returns all kinds of findings, by rank.
 func Kinds() (all []Kind) {
-	for _, r := range table() {
+	for _, r := range rules() {
 		all = append(all, r.kinds...)
 	}
 	return all
 }
 
+var rules = sync.OnceValue(func() (all []*rule) {
+	for rank, r := range table() {
+		r.rank = rank
+		all = append(all, &r)
+	}
+	return all
+})
+
+var effects = sync.OnceValue(func() map[Code]Effect {
+	all := map[Code]Effect{}
+	for _, k := range Kinds() {
+		all[k.Code] = k.Effects
+	}
+	return all
+})
+
 // Has reports whether the findings with the code have one of some effects.
-func (c Code) Has(e Effect) bool {
-	return slices.ContainsFunc(Kinds(), func(k Kind) bool { return k.Code == c && k.Effects&e != 0 })
-}
+func (c Code) Has(e Effect) bool { return effects()[c]&e != 0 }
 
 // Having returns the findings with one of some effects.
 func (all Findings) Having(e Effect) Findings {

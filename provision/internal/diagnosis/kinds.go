@@ -99,53 +99,58 @@ const (
 	APIServerExpires Code = "apiserver-certificate-expires"
 )
 
-// table declares every kind of finding. Its order is the rank: the rules run, and the operator acts on
-// their findings, from top to bottom. A rule without kinds reports further causes with the codes of other rows.
-//
-// It is a function because the rules read it.
+// table declares every rule and every kind of finding. Its order is the rank: the operator acts on the findings from top to
+// bottom, and only a finding of a higher row can hide another one. A row without kinds uses the codes of other rows.
 func table() []rule {
-	noPKI := []Code{PKIMissing, PKIOutdated}
-	noCertificates := []Code{PKIMissing, PKIOutdated, CertificatesExpired}
+	noPKI := anywhere(PKIMissing, PKIOutdated)
+	noCertificates := anywhere(PKIMissing, PKIOutdated, CertificatesExpired)
+	by := func(all ...hiding) []hiding { return all }
 	return []rule{
-		// Of asks first whose cluster this is. These findings hide all that follow.
-		{kinds: []Kind{
+		{find: offlineWorkstation, stage: always},
+		{find: unadopted, stage: identity},
+		{find: otherClusters, stage: identity, kinds: []Kind{
 			{Code: OtherCluster, Effects: WrongHosts | WrongData | KeepsLedger | Existed | MayHaveExisted,
 				Cause: "A host belongs to [another cluster](rules-hosts.md#an-inventory-that-does-not-fit), is a clone, or was renamed. " +
 					"Or the cluster runs on other machines.",
 				Fix: "Correct the inventory."},
+		}},
+		{find: restoredByHand, stage: identity, kinds: []Kind{
 			{Code: RestoredByHand, Effects: WrongHosts | WrongData,
 				Cause: "A person has [given a member other data](rules-restore.md#restore-by-hand).",
 				Fix:   "`recover --from HOST`"},
+		}},
+		{find: healthyUnlistedMembers, stage: identity},
+		{find: nothingInstalled, stage: identity, kinds: []Kind{
 			{Code: NotInstalled, Effects: NotForDoctor,
 				Cause: "No host has a member.",
 				Fix:   "`apply`; `adopt --rehearse` if another etcd runs there"},
 		}},
-		{find: (*diagnosis).splitOff, kinds: []Kind{
+		{find: splitOff, kinds: []Kind{
 			{Code: Split, Effects: LostMember | LeavesOut,
 				Cause: "A member serves another cluster than the majority, as after a [restore by " +
 					"hand](rules-restore.md#restore-by-hand).",
 				Fix: "`replace`"},
 		}},
-		{find: (*diagnosis).clocks, kinds: []Kind{
+		{find: clocks, kinds: []Kind{
 			{Code: ClockDiffers,
 				Cause:   "A clock is wrong by more than a second. Hosts that agree may differ from the workstation by 4 minutes.",
 				Warning: "unless a repair would refuse the host",
 				Fix:     "Set it."},
 		}},
-		{find: (*diagnosis).unreachable, kinds: []Kind{
+		{find: unreachableHosts, hiddenBy: by(byOfflineWorkstation), kinds: []Kind{
 			{Code: HostUnreachable, Effects: MayHaveExisted, Alerts: []string{"MusterMemberDown"},
 				Cause: "SSH fails, or the host does not answer in time. [Work on the others goes " +
 					"on](rules-hosts.md#while-a-host-is-away).",
 				Fix: "Repair the access, start the machine, or enter a new one in the inventory."},
 		}},
-		{find: (*diagnosis).lostAddresses},
-		{find: (*diagnosis).closedRoutes, kinds: []Kind{
+		{find: lostAddresses},
+		{find: closedRoutes, kinds: []Kind{
 			{Code: NotRead, Effects: Unexplained,
 				Cause:   "A reading has failed, which proves neither health nor damage.",
 				Warning: "unless it can hide a problem, as with a member, a backup or the ledger",
 				Fix:     "Correct the cause, then `status`."},
 		}},
-		{find: (*diagnosis).workstation, kinds: []Kind{
+		{find: wrongCertificateDir, kinds: []Kind{
 			{Code: PKIMissing,
 				Cause: "The certificate directory is gone.",
 				Fix:   "Get the current one, or `certs recover`."},
@@ -154,79 +159,80 @@ func table() []rule {
 				Warning: "if it is [behind the hosts](security.md#an-outdated-copy)",
 				Fix:     "Get the current one, or `certs recover`."},
 		}},
-		{find: (*diagnosis).unmounted, kinds: []Kind{
+		{find: unmountedDisks, kinds: []Kind{
 			{Code: DiskUnmounted, Effects: LeavesOut, Alerts: []string{"MusterMemberDown"},
 				Cause: "The disk of the data is missing.",
 				Fix:   "Mount it."},
 		}},
-		{find: (*diagnosis).fullDisks, kinds: []Kind{
+		{find: fullDisks, kinds: []Kind{
 			{Code: DiskFull, Effects: Degrades, Alerts: []string{"MusterDiskAlmostFull"},
 				Cause:   "Less than 512 MiB, or hardly any inodes, are free for the data.",
 				Warning: "while writes work",
 				Fix:     "Free space."},
 		}},
-		{find: (*diagnosis).fullSystemDisks, kinds: []Kind{
+		{find: fullSystemDisks, kinds: []Kind{
 			{Code: SystemDiskFull,
 				Cause:   "Less than 256 MiB, or hardly any inodes, are free for the certificates or the scheduled snapshots.",
 				Warning: "unless a repair needs the space",
 				Fix:     "Free space."},
 		}},
-		{find: (*diagnosis).hangingDisks, kinds: []Kind{
+		{find: hangingDisks, kinds: []Kind{
 			{Code: DiskHangs, Effects: Degrades | LeavesOut,
 				Cause:   "A write to the disk has not ended for 3 s.",
 				Warning: "while the member serves",
 				Fix:     "Check the disk."},
 		}},
-		{find: (*diagnosis).interrupted, kinds: []Kind{
+		{find: interruptedOperation, kinds: []Kind{
 			{Code: Interrupted, Effects: KeepsLedger,
 				Cause: "A restore, recovery or adoption was interrupted [while the members were stopped](restore.md#an-interrupted-restore).",
 				Fix:   "the same command, `restore --abort` or `adopt --undo`"},
 		}},
-		{find: (*diagnosis).unfit, hiddenBy: []Code{Interrupted}, kinds: []Kind{
+		{find: unfitHosts, hiddenBy: by(anywhere(Interrupted)), kinds: []Kind{
 			{Code: HostUnfit,
 				Cause: "`apply` would refuse the host, as for a missing command, a login without sudo, or a new member [in " +
 					"memory](requirements.md#hosts).",
 				Warning: "unless a repair needs the host",
 				Fix:     "as the finding says"},
 		}},
-		{find: (*diagnosis).leftBehind, kinds: []Kind{
+		{find: leftBehind, kinds: []Kind{
 			{Code: LeftRunning,
 				Cause: "A member of a replaced cluster runs on a machine outside the inventory.",
 				Fix:   "Turn it off."},
 		}},
-		{find: (*diagnosis).rebuild, hiddenBy: []Code{Interrupted}, kinds: []Kind{
-			{Code: HistoryDiffers, Effects: LostWrites | DoubtsHistory | KeepsLedger, Alerts: []string{"MusterHistoriesDiffer"},
-				Cause: "Members have different writes at the same position.",
-				Fix:   "`recover --from`, or `restore --history`"},
-			{Code: SetBack, Effects: LostWrites | DoubtsHistory | KeepsLedger, Alerts: []string{"MusterClusterBehindBackup"},
-				Cause: "All members lack writes that the continuous backup or the workstation has seen.",
-				Fix:   "`restore`, or `recover --from`"},
-			{Code: MajorityLost, Effects: LostQuorum | MayHaveExisted, Alerts: []string{"MusterQuorumLost"},
-				Cause: "Too few members have the data.",
-				Fix: "Bring the machines back, or `recover`; `restore` if a backup has more. A backup location that does not answer comes first: " +
-					"it may have newer writes."},
-			{Code: DataLost, Effects: LostQuorum | Existed | MayHaveExisted, Alerts: []string{"MusterQuorumLost"},
-				Cause: "No host has usable data.",
-				Fix:   "`restore`"},
-		}},
-		{find: (*diagnosis).certificates, repair: true, hiddenBy: noPKI, kinds: []Kind{
+		{find: rebuild, stage: rebuilding,
+			hiddenBy: by(byOfflineWorkstation, onlyFor(MemberStopped, problemOnSameHost), anywhere(Interrupted)), kinds: []Kind{
+				{Code: HistoryDiffers, Effects: LostWrites | DoubtsHistory | KeepsLedger, Alerts: []string{"MusterHistoriesDiffer"},
+					Cause: "Members have different writes at the same position.",
+					Fix:   "`recover --from`, or `restore --history`"},
+				{Code: SetBack, Effects: LostWrites | DoubtsHistory | KeepsLedger, Alerts: []string{"MusterClusterBehindBackup"},
+					Cause: "All members lack writes that the continuous backup or the workstation has seen.",
+					Fix:   "`restore`, or `recover --from`"},
+				{Code: MajorityLost, Effects: LostQuorum | MayHaveExisted, Alerts: []string{"MusterQuorumLost"},
+					Cause: "Too few members have the data.",
+					Fix: "Bring the machines back, or `recover`; `restore` if a backup has more. A backup location that does not answer comes first: " +
+						"it may have newer writes."},
+				{Code: DataLost, Effects: LostQuorum | Existed | MayHaveExisted, Alerts: []string{"MusterQuorumLost"},
+					Cause: "No host has usable data.",
+					Fix:   "`restore`"},
+			}},
+		{find: expiredCertificates, stage: repair, hiddenBy: by(onlyFor(MemberStopped, problemOnSameHost), noPKI), kinds: []Kind{
 			{Code: CertificatesExpired, Effects: CoversCertificates | StopsSigning,
 				Cause: "Certificates have expired on hosts, or only on the workstation.",
 				Fix:   "`certs renew`; for the CA or without its key `certs rotate-ca`"},
 		}},
-		{find: (*diagnosis).closedPorts, repair: true, kinds: []Kind{
+		{find: closedPorts, stage: repair, kinds: []Kind{
 			{Code: PortClosed, Alerts: []string{"MusterNoLeader"},
 				Cause: "A host cannot use the peer port of another one: its name is unknown or loopback there, a firewall refuses or " +
 					"drops the connection, large packets are lost, or another machine answers.",
 				Warning: "while the open connections last",
 				Fix:     "as the finding says"},
 		}},
-		{find: (*diagnosis).denied, repair: true, kinds: []Kind{
+		{find: authDenied, stage: repair, kinds: []Kind{
 			{Code: AuthDenied, Alerts: []string{"MusterBackupOld"},
 				Cause: "[Authentication](security.md#users-and-roles) is on, and refuses muster's user.",
 				Fix:   "`ctl`, to add that user with the role root"},
 		}},
-		{find: (*diagnosis).cannotStart, repair: true, kinds: []Kind{
+		{find: cannotStart, stage: repair, hiddenBy: by(problemOnSameHost), kinds: []Kind{
 			{Code: KubeletStopped, Effects: ShowsChanges | NoRestart | Degrades, Alerts: []string{"MusterMemberDown"},
 				Cause:   "The kubelet of a stacked member does not run.",
 				Warning: "while the member does",
@@ -239,23 +245,26 @@ func table() []rule {
 				Cause: "The account of the member is gone, or a file that it needs is missing or closed to it.",
 				Fix:   "`apply`"},
 		}},
-		{find: (*diagnosis).missingImages, repair: true},
-		{find: (*diagnosis).stopped, repair: true, kinds: []Kind{
+		{find: missingImages, stage: repair, hiddenBy: by(problemOnSameHost)},
+		{find: stoppedMembers, stage: repair, hiddenBy: by(problemOnSameHost), kinds: []Kind{
 			{Code: MemberStopped, Alerts: []string{"MusterMemberDown"},
 				Cause: "The unit does not run.",
 				Fix:   "`apply`"},
 		}},
-		{find: (*diagnosis).strangers, repair: true},
-		{find: (*diagnosis).wrongData, repair: true, kinds: []Kind{
+		{find: silentUnlistedMembers, stage: repair},
+		{find: wrongData, stage: repair, kinds: []Kind{
 			{Code: DataDiffers, Effects: Healed, Alerts: []string{"MusterCorruptAlarm", "MusterWrongData"},
 				Cause: "The keys of a member differ from those of the others or from their sums, or the alarm CORRUPT is raised.",
 				Fix: "`replace`, after stopping an etcd that keeps the others from starting; " +
 					"`recover --from` if [no majority agrees](guarantees.md#wrong-data)"},
+		}},
+		{find: uncomparedKeys, stage: repair, kinds: []Kind{
 			{Code: NotCompared, Effects: DoubtsHistory,
 				Cause: "A member's hash or history could not be read.",
 				Fix:   "`status`"},
 		}},
-		{find: (*diagnosis).lostMembers, repair: true, kinds: []Kind{
+		{find: removedHosts, stage: repair},
+		{find: lostMembers, stage: repair, kinds: []Kind{
 			{Code: MemberEmptied, Effects: LostMember | LeavesOut, Alerts: []string{"MusterMemberDown"},
 				Cause: "The data of a member is gone.",
 				Fix:   "`replace`"},
@@ -266,29 +275,31 @@ func table() []rule {
 				Cause: "The data is of another member, a removed one, a replaced cluster, or a restore that has ended without this host.",
 				Fix:   "`replace`; `remove` if that was interrupted"},
 		}},
-		{find: (*diagnosis).uninstalled, repair: true},
-		{find: (*diagnosis).distrusting, repair: true, hiddenBy: noPKI, kinds: []Kind{
+		{find: uninstalledMembers, stage: repair, hiddenBy: by(problemOnSameHost)},
+		{find: distrustingHosts, stage: repair, hiddenBy: by(problemOnSameHost, noPKI), kinds: []Kind{
 			{Code: CertificateWrong,
 				Cause: "A host has missed a replacement of the CA. `doctor` and `certs check` also check each certificate.",
 				Fix:   "`apply`"},
 		}},
-		{find: (*diagnosis).addresses, repair: true, kinds: []Kind{
+		{find: changedAddresses, stage: repair, kinds: []Kind{
 			{Code: AddressChanged,
 				Cause: "A host has another address than the cluster knows.",
 				Fix:   "`apply`; for a majority `recover`"},
 		}},
-		{find: (*diagnosis).noSpace, repair: true, kinds: []Kind{
+		{find: unusableAddresses, stage: repair, hiddenBy: by(problemOnSameHost)},
+		{find: noSpace, stage: repair, kinds: []Kind{
 			{Code: NoSpace, Alerts: []string{"MusterNoSpaceAlarm"},
 				Cause: "The alarm NOSPACE is raised.",
 				Fix:   "Make room; with etcd also `ctl -- defrag`. If the alarm remains, `ctl -- alarm disarm`."},
 		}},
-		{find: (*diagnosis).memberLists, repair: true, hiddenBy: []Code{MemberEmptied, MemberDamaged, MemberForeign, AddressChanged, MembersDiffer}, kinds: []Kind{
-			{Code: MembersDiffer, Effects: WrongHosts,
-				Cause: "The member list differs from the inventory.",
-				Fix:   "`apply`; if a member is missing in the inventory, get the current one"},
-		}},
-		{find: (*diagnosis).refusedMembers, repair: true},
-		{find: (*diagnosis).failing, repair: true, hiddenBy: append(noCertificates, PortClosed), kinds: []Kind{
+		{find: differentMemberLists, stage: repair,
+			hiddenBy: by(anywhere(MemberEmptied, MemberDamaged, MemberForeign, AddressChanged, MembersDiffer)), kinds: []Kind{
+				{Code: MembersDiffer, Effects: WrongHosts,
+					Cause: "The member list differs from the inventory.",
+					Fix:   "`apply`; if a member is missing in the inventory, get the current one"},
+			}},
+		{find: refusedMembers, stage: repair},
+		{find: failingMembers, stage: repair, hiddenBy: by(problemOnSameHost, noCertificates, anywhere(PortClosed)), kinds: []Kind{
 			{Code: MemberStarting,
 				Cause: "The member started less than 30 s ago, and does not serve yet.",
 				Fix:   "`status`, a moment later"},
@@ -296,17 +307,17 @@ func table() []rule {
 				Cause: "The member does not serve, for none of these causes.",
 				Fix:   "`apply` if that changes something; a restart if it hangs; `replace` if it fails on its data; otherwise `logs`"},
 		}},
-		{find: (*diagnosis).unreadHistory, repair: true},
-		{find: (*diagnosis).missingKey, repair: true, hiddenBy: []Code{CertificatesExpired}},
-		{find: (*diagnosis).quorumFirst, repair: true},
-		{find: (*diagnosis).refusedPods, repair: true, kinds: []Kind{
+		{find: waitingMembers, stage: repair, hiddenBy: by(anyProblem, anywhere(PortClosed))},
+		{find: unreadHistory, stage: repair},
+		{find: missingKey, stage: repair, hiddenBy: by(anywhere(CertificatesExpired))},
+		{find: refusedPods, stage: repair, kinds: []Kind{
 			{Code: PodRefused, Effects: ShowsChanges,
 				Cause: "The kubelet has refused a static pod, usually because the [requests](sizing.md#requests-and-limits) do not fit " +
 					"together.",
 				Warning: "unless it is the member, the kube-apiserver, the controller manager or the scheduler",
 				Fix:     "Lower the requests, and `apply`; or correct what the kubelet names, and restart it."},
 		}},
-		{find: (*diagnosis).apiServers, repair: true, hiddenBy: noCertificates, kinds: []Kind{
+		{find: brokenAPIServers, stage: repair, hiddenBy: by(anyProblem, noCertificates), kinds: []Kind{
 			{Code: APIServerLockedOut,
 				Cause: "The members serve, but a kube-apiserver cannot use them, or lacks a file for its next connection.",
 				Fix:   "`certs renew`, `apply` or `doctor`, by the cause"},
@@ -321,217 +332,227 @@ func table() []rule {
 				Warning: "unless no kube-apiserver can write",
 				Fix:     "Correct what the quoted error names."},
 		}},
-		{find: (*diagnosis).lostKubernetes, repair: true, kinds: []Kind{
+		{find: apiServersBesideProblem, stage: repair, hiddenBy: by(noCertificates, byFindingOnAPIServers)},
+		{find: lostKubernetes, stage: repair, kinds: []Kind{
 			{Code: KubernetesLost, Effects: ShowsChanges | FailsJob,
 				Cause: "The [Kubernetes that the cluster held](runbook.md#all-objects-are-gone) was deleted, or a kube-apiserver has " +
 					"another `--etcd-prefix`.",
 				Fix: "`restore`, or correct the flag; `status --accept-new-kubernetes` if it is intended"},
 		}},
-		{find: (*diagnosis).rivals, repair: true},
-		{find: (*diagnosis).wouldNotStart, repair: true, kinds: []Kind{
-			{Code: WouldNotStart, Effects: ShowsChanges | NoRestart | Degrades,
-				Cause: "The member runs, but its unit is disabled, it lacks its binary, its account or a file, or a trial of its start " +
-					"fails. Do not reboot the host.",
-				Warning: "yes",
-				Fix:     "`apply`"},
-		}},
-		{find: (*diagnosis).growthLimited, repair: true, kinds: []Kind{
+		{find: conflictingUnits, stage: repair, hiddenBy: by(problemOnSameHost)},
+		{find: wouldNotStart, stage: repair,
+			hiddenBy: by(problemOnSameHost, onlyFor(KubeletStopped, onSameHost(KubeletStopped))), kinds: []Kind{
+				{Code: WouldNotStart, Effects: ShowsChanges | NoRestart | Degrades,
+					Cause: "The member runs, but its unit is disabled, it lacks its binary, its account or a file, or a trial of its start " +
+						"fails. Do not reboot the host.",
+					Warning: "yes",
+					Fix:     "`apply`"},
+			}},
+		{find: growthLimited, stage: repair, kinds: []Kind{
 			{Code: GrowthLimited, Alerts: []string{"MusterGrowthLimited"},
 				Cause:   "The growth of one resource is refused.",
 				Warning: "yes",
 				Fix:     "Stop its client and delete objects, or compact."},
 		}},
-		{find: (*diagnosis).quotaAlmostFull, repair: true, hiddenBy: []Code{NoSpace, GrowthLimited}, kinds: []Kind{
+		{find: quotaAlmostFull, stage: repair, hiddenBy: by(anywhere(NoSpace, GrowthLimited)), kinds: []Kind{
 			{Code: QuotaAlmostFull, Alerts: []string{"MusterDatabaseAlmostFull"},
 				Cause:   "At least 80% of the quota is in use.",
 				Warning: "yes",
 				Fix:     "Compact, or raise the quota."},
 		}},
-		{find: (*diagnosis).sealed, hiddenBy: []Code{Interrupted, WritesBlocked}, kinds: []Kind{
+		{find: blockedWrites, hiddenBy: by(anywhere(Interrupted, WritesBlocked)), kinds: []Kind{
 			{Code: WritesBlocked, Alerts: []string{"MusterCorruptAlarm"},
 				Cause: "`recover`, `reset` or a change of the server has blocked writes, and was killed.",
 				Fix:   "the same command, or `ctl -- alarm disarm`"},
 		}},
-		{find: (*diagnosis).backupDirs, kinds: []Kind{
+		{find: backupDirs, kinds: []Kind{
 			{Code: BackupNotShared, Effects: PassesDoctor, Alerts: []string{"MusterBackupNotShared"},
 				Cause:   "A host sees another directory at `backup.to` than the others, or none.",
 				Warning: "unless its member leads",
 				Fix:     "Mount the file server there, and restart the member."},
 		}},
-		{find: (*diagnosis).backups, kinds: []Kind{
+		{find: failedSnapshots},
+		{find: brokenBackups, kinds: []Kind{
 			{Code: BackupBroken, Alerts: []string{"MusterContinuousBackupBehind", "MusterContinuousBackupDamaged"},
 				Cause:   "The continuous backup is 30 intervals late or cannot be restored, or a scheduled snapshot has failed.",
 				Warning: "if it is not verified, has lost an object, lacks a recent snapshot, or cannot delete",
 				Fix:     "`logs`"},
 		}},
-		{find: (*diagnosis).starved, kinds: []Kind{
+		{find: starvedMembers, kinds: []Kind{
 			{Code: SlowProcessor, Effects: Degrades, Alerts: []string{"MusterSlowWrites"},
 				Cause: "The member is [much slower than the others](guarantees.md#slow-members) or has slow fsyncs, because it waits for " +
 					"a CPU.",
 				Warning: "yes",
 				Fix:     "Stop or limit other programs."},
 		}},
-		{find: (*diagnosis).slowDisks, kinds: []Kind{
+		{find: slowDisks, kinds: []Kind{
 			{Code: SlowDisk, Effects: Degrades, Alerts: []string{"MusterSlowDisk", "MusterSlowWrites"},
 				Cause: "The median of the latest fsyncs takes 100 ms, or 25 ms and ten times as long as on another member. If the others " +
 					"are fast, [they take over](guarantees.md#slow-members).",
 				Warning: "yes",
 				Fix:     "`doctor`"},
 		}},
-		{find: (*diagnosis).lagging, kinds: []Kind{
+		{find: laggingMembers, hiddenBy: by(onSameHost(MemberLags)), kinds: []Kind{
 			{Code: MemberLags, Effects: Degrades | Unexplained,
 				Cause:   "The member is 5 s or more behind the leader.",
 				Warning: "while it serves",
 				Fix:     "`doctor`"},
 		}},
-		{find: (*diagnosis).slowWrites, hiddenBy: []Code{DiskHangs, SlowProcessor, SlowDisk, MemberLags}, kinds: []Kind{
+		{find: slowWrites, hiddenBy: by(anywhere(DiskHangs, SlowProcessor, SlowDisk, MemberLags)), kinds: []Kind{
 			{Code: SlowNetwork, Alerts: []string{"MusterSlowWrites"},
 				Cause:   "A member waits 400 ms for a majority, or `doctor` finds a round trip too slow for the timeouts.",
 				Warning: "yes",
 				Fix:     "`doctor`"},
 		}},
-		{find: (*diagnosis).crashes, kinds: []Kind{
+		{find: crashedMembers, kinds: []Kind{
 			{Code: MemberRestarted, Effects: Degrades,
 				Cause:   "The member has crashed within the last hour.",
 				Warning: "below three crashes in ten minutes",
 				Fix:     "`logs`"},
 		}},
-		{find: (*diagnosis).elections, kinds: []Kind{
+		{find: frequentElections, kinds: []Kind{
 			{Code: FrequentElections, Alerts: []string{"MusterLeaderChanges"},
 				Cause:   "The leader has changed 4 times in 15 minutes.",
 				Warning: "yes",
 				Fix:     "`doctor`"},
 		}},
-		{find: (*diagnosis).secondManifests, kinds: []Kind{
+		{find: secondManifests, kinds: []Kind{
 			{Code: SecondManifest, Effects: Overrides,
 				Cause: "A copy such as `etcd.yaml.bak` or `kube-apiserver.yaml.old` lies beside a manifest, and the kubelet may run it. " +
 					"While a copy of the member's manifest differs from it, `apply` exits with 1.",
 				Warning: "yes",
 				Fix:     "`exec`, to move it away"},
 		}},
-		{find: (*diagnosis).settings, hiddenBy: []Code{Interrupted}, kinds: []Kind{
+		{find: settingsDrift, hiddenBy: by(anywhere(Interrupted)), kinds: []Kind{
 			{Code: SettingsDiffer, Effects: ShowsChanges | Overrides,
 				Cause:   "The flags in effect differ from the inventory. While a systemd drop-in overrides them, `apply` exits with 1.",
 				Warning: "yes",
 				Fix:     "`plan`; move the settings of a drop-in to the inventory"},
 		}},
-		{find: (*diagnosis).installationDiffers, repair: true, hiddenBy: noPKI, kinds: []Kind{
+		{find: installationDiffers, stage: repair, hiddenBy: by(problemOnSameHost, onSameHost(WouldNotStart), noPKI), kinds: []Kind{
 			{Code: InstallationDiffers, Effects: ShowsChanges,
 				Cause: "A file or a timer of the installation is missing, changed or not in effect. `doctor` also reports mixed " +
 					"versions, and half an installation.",
 				Warning: "yes",
 				Fix:     "`apply`"},
 		}},
-		{find: (*diagnosis).readOnlyRoots, kinds: []Kind{
+		{find: readOnlyRoots, kinds: []Kind{
 			{Code: ReadOnlyRoot,
 				Cause:   "The file system of `/etc` is read-only, usually after an error of the disk. The next renewal will fail.",
 				Warning: "yes",
 				Fix:     "Repair the disk, and mount it writable."},
 		}},
-		{find: (*diagnosis).noRestarts, kinds: []Kind{
+		{find: noRestarts, kinds: []Kind{
 			{Code: RestartOff,
 				Cause:   "A drop-in keeps systemd from starting the member again after a crash.",
 				Warning: "yes",
 				Fix:     "Delete `Restart=` there."},
 		}},
-		{find: (*diagnosis).deadEndpoints, kinds: []Kind{
+		{find: deadEndpoints, kinds: []Kind{
 			{Code: EndpointDead,
 				Cause:   "A kube-apiserver is ready, but no control-plane node reaches one at the `controlPlaneEndpoint`.",
 				Warning: "yes",
 				Fix:     "Repair the load balancer, the virtual IP or the DNS name."},
 		}},
-		{find: (*diagnosis).newDataDirs, kinds: []Kind{
+		{find: newDataDirs, kinds: []Kind{
 			{Code: DataDirChanged,
 				Cause:   "The inventory has a [new data directory](hosts.md#move-the-data).",
 				Warning: "yes",
 				Fix:     "`apply`"},
 		}},
-		{find: (*diagnosis).relatives, kinds: []Kind{
+		{find: relatedClusters, kinds: []Kind{
 			{Code: IsCopy, Effects: NotForDoctor,
 				Cause:   "The cluster is a [copy](restore.md#a-drill-or-staging) without a continuous backup.",
 				Warning: "yes",
 				Fix:     "Set another `backup.to`."},
 		}},
-		{find: (*diagnosis).expiring, hiddenBy: noCertificates, kinds: []Kind{
+		{find: expiringCertificates, hiddenBy: by(noCertificates), kinds: []Kind{
 			{Code: CertificatesExpire, Effects: CoversCertificates, Alerts: []string{"MusterCertificateExpires"},
 				Cause:   "A certificate [expires soon](rules-certificates.md#thresholds).",
 				Warning: "yes",
 				Fix:     "`certs renew`; for the CA `certs rotate-ca`"},
 		}},
-		{find: (*diagnosis).keyAway, hiddenBy: []Code{CAKeyMissing, PKIOutdated, CertificatesExpired, CertificatesExpire}, kinds: []Kind{
+		{find: keyAway, hiddenBy: by(anywhere(CAKeyMissing, PKIOutdated, CertificatesExpired, CertificatesExpire)), kinds: []Kind{
 			{Code: CAKeyMissing, Effects: StopsSigning | Ignorable | FailsJob,
 				Cause:   "The CA key is not there.",
 				Warning: "until a repair needs a new certificate",
 				Fix:     "Put it back, or `certs rotate-ca`."},
 		}},
-		{find: (*diagnosis).outlived, hiddenBy: append(noCertificates, CertificatesExpire, CAKeyMissing), kinds: []Kind{
+		{find: outlivedCertificates, hiddenBy: by(noCertificates, anywhere(CertificatesExpire, CAKeyMissing)), kinds: []Kind{
 			{Code: NoRenewal, Effects: Ignorable,
 				Cause: "Nothing renews the certificates. `status` reports that only if they expire over 30 days before that of a " +
 					"kube-apiserver, as after a plain `kubeadm upgrade`.",
 				Warning: "yes",
 				Fix:     "`certs renew --all`, and [schedule the renewal](certificates.md#renew-unattended)."},
 		}},
-		{find: (*diagnosis).overdue, hiddenBy: append(noCertificates, CertificatesExpire, CAKeyMissing, NoRenewal), kinds: []Kind{
+		{find: overdueRenewal, hiddenBy: by(noCertificates, anywhere(CertificatesExpire, CAKeyMissing, NoRenewal)), kinds: []Kind{
 			{Code: RenewalOverdue,
 				Cause:   "The certificates of the members have been due for eight days, so no job renews them.",
 				Warning: "yes",
 				Fix:     "`certs renew`, and [schedule the renewal](certificates.md#renew-unattended)."},
 		}},
-		{find: (*diagnosis).servingCertificates, kinds: []Kind{
+		{find: servingCertificates, kinds: []Kind{
 			{Code: APIServerExpires,
 				Cause:   "The certificate that a kube-apiserver shows to its clients expires within 30 days. kubeadm's last one year.",
 				Warning: "yes",
 				Fix:     "`exec`, to renew them and restart the pods"},
 		}},
-		{find: (*diagnosis).diskPressure, kinds: []Kind{
+		{find: diskPressure, kinds: []Kind{
 			{Code: DiskPressure, Effects: FailsJob,
 				Cause:   "A disk with files of muster is close to the limit at which the kubelet evicts pods.",
 				Warning: "yes",
 				Fix:     "Free space."},
 		}},
-		{find: (*diagnosis).snapshotRoom, kinds: []Kind{
+		{find: snapshotRoom, hiddenBy: by(onSameHost(DiskFull, SystemDiskFull)), kinds: []Kind{
 			{Code: NoSnapshotRoom, Effects: FailsJob,
 				Cause: "The next scheduled snapshots would not leave [enough of their disk](rules-backup.md#scheduled-snapshots) free, " +
 					"so they fail.",
 				Warning: "yes",
 				Fix:     "Free space, or change `backup.directory`."},
 		}},
-		{find: (*diagnosis).handedOutKeys, hiddenBy: noCertificates, kinds: []Kind{
+		{find: handedOutKeys, hiddenBy: by(noCertificates), kinds: []Kind{
 			{Code: KeyHandedOut,
 				Cause:   "An earlier `monitoring` has written a key that can read and delete all data, and the members trust it.",
 				Warning: "yes",
 				Fix:     "`monitoring`, and give the files to Prometheus; then `certs rotate-ca`."},
 		}},
-		{find: (*diagnosis).copies, hiddenBy: noCertificates, kinds: []Kind{
+		{find: outdatedExports, hiddenBy: by(sameCommand, noCertificates), kinds: []Kind{
 			{Code: CopyOutdated, Effects: FailsJob,
 				Cause: "An [exported certificate](certificates.md#keep-exported-certificates-valid) is due, or is from before a change " +
 					"of the CA.",
 				Warning: "yes",
 				Fix:     "`certs export` or `monitoring`; give the files to the client."},
 		}},
-		{find: (*diagnosis).clientCertificates, hiddenBy: noCertificates, kinds: []Kind{
+		{find: clientCertificates, hiddenBy: by(noCertificates), kinds: []Kind{
 			{Code: ClientExpires, Effects: FailsJob, Alerts: []string{"MusterClientCertificateExpires"},
 				Cause: "A client presents a certificate to musterd that [expires soon](rules-certificates.md#thresholds), or has " +
 					"expired.",
 				Warning: "yes",
 				Fix:     "Give it a new one."},
 		}},
-		{find: (*diagnosis).behindHosts, hiddenBy: noPKI},
-		{find: (*diagnosis).kubernetesKeys, hiddenBy: noPKI, kinds: []Kind{
+		{find: behindHosts, hiddenBy: by(noPKI)},
+		{find: kubernetesKeys, hiddenBy: by(noPKI), kinds: []Kind{
 			{Code: KubernetesKeysDiffer, Effects: ShowsChanges,
 				Cause: "The [keys of Kubernetes](kubernetes.md#save-the-keys-of-kubernetes) on a node are not the saved ones, " +
 					"or the saved ones are not encrypted like the CA key.",
 				Warning: "unless stored Secrets need a key that the node lacks",
 				Fix:     "`apply`; after a plain `kubeadm init`, [put the saved keys back](cluster-down.md#a-lost-control-plane)"},
 		}},
-		{find: (*diagnosis).unfinished, hiddenBy: []Code{Interrupted, WritesBlocked}, kinds: []Kind{
+		{find: unfinishedOperation, hiddenBy: by(anyProblem, anywhere(Interrupted, WritesBlocked)), kinds: []Kind{
 			{Code: NotFinished,
 				Cause:   "A restore, recovery or adoption was interrupted before it stopped the members, or after it started the new ones.",
 				Warning: "unless Kubernetes may still need its restart",
 				Fix:     "`apply`; for an adoption `adopt`"},
 		}},
-		// Of adds these in any case.
-		{kinds: []Kind{
+		{find: unfinishedBesideProblem, hiddenBy: by(anywhere(Interrupted, WritesBlocked, NotFinished))},
+		{find: apiServersInOutage, stage: always, hiddenBy: by(anywhere(CertificatesExpired), byFindingOnAPIServers)},
+		{find: unreadAPIServersInOutage, stage: always,
+			hiddenBy: by(anywhere(CertificatesExpired), onSameHost(HostUnreachable, APIServerNotReady))},
+		{find: unexplainedOutage, stage: always, hiddenBy: by(anyProblem)},
+		{find: failedReads, stage: always, hiddenBy: by(explainsFailedRead, byOfflineWorkstation)},
+		{find: skippedDataChecks, stage: always},
+		{find: unexplainedMembers, stage: always, hiddenBy: by(anyProblem)},
+		{find: remainingAccess, stage: always, kinds: []Kind{
 			{Code: AccessRemains,
 				Cause:   "A [removed person](security.md#remove-a-person) still has keys that work.",
 				Warning: "yes",

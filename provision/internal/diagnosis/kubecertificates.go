@@ -17,14 +17,15 @@ const kubeadmRenewal = `cd /etc/kubernetes && echo apiserver apiserver-kubelet-c
 	`mkdir -p stopped && mv manifests/kube-*.yaml stopped && sleep 25 && mv stopped/kube-*.yaml manifests"`
 
 // servingCertificates warns of the certificate that a kube-apiserver shows to its clients. kubeadm's other ones end with it.
-func (d *diagnosis) servingCertificates() {
-	for _, a := range d.APIServers {
-		if d.endsSoon(Certificate{Begin: a.ServesFrom, End: a.ServesUntil}) {
+func servingCertificates(c *cluster) (found Findings) {
+	for _, a := range c.apiServers {
+		if c.endsSoon(Certificate{Begin: a.ServesFrom, End: a.ServesUntil}) {
 			what := fmt.Sprintf("the kube-apiserver's certificate %s expires %s; its clients will refuse it then",
-				a.ServingFile, d.until(a.ServesUntil))
-			d.add(a.renewal(Finding{Where: a.Machine, Code: APIServerExpires, Warning: true, What: what}))
+				a.ServingFile, c.until(a.ServesUntil))
+			found = append(found, a.renewal(Finding{Where: a.Machine, Code: APIServerExpires, Warning: true, What: what}))
 		}
 	}
+	return found
 }
 
 // renewal completes a finding about that certificate.

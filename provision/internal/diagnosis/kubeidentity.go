@@ -39,12 +39,12 @@ func (k Kubernetes) Is(other Kubernetes) bool {
 	return k.Prefix == other.Prefix && k.Created == other.Created
 }
 
-// HeldKubernetes compares what the cluster has with what muster has last seen.
-type HeldKubernetes struct {
-	// Present is the one at the prefix of Known. Known is zero if nothing is remembered, or Present is unknown.
-	Known, Present Kubernetes
-	// ForOperation reports that an operation asks, which the loss must not stop.
-	ForOperation bool
+// KubeIdentity is the Kubernetes that a cluster has at the prefix in the ledger, or else at that of its kube-apiservers.
+type KubeIdentity struct {
+	Kubernetes
+	ClusterID string
+	// Known is that of the state file or the hosts; zero if they describe another cluster, or a person has given it up.
+	Known Kubernetes `json:",omitzero"`
 }
 
 // Prefixes returns those of the kube-apiservers that are known to work, by the order of their machines.
@@ -63,35 +63,38 @@ func (a APIServer) runs() bool { return !a.NotFound && a.Stopped == "" }
 const acceptKubernetes = "if that is intended, run muster status --accept-new-kubernetes"
 
 // lostKubernetes finds a loss that nothing else shows: a kube-apiserver creates its defaults again, and is ready.
-func (d *diagnosis) lostKubernetes() {
-	known, present := d.Kubernetes.Known, d.Kubernetes.Present
-	if known.Created == 0 {
-		return
+func lostKubernetes(c *cluster) (found Findings) {
+	identity, ok := c.KubeIdentity.Get()
+	known, present := identity.Known, identity.Kubernetes
+	isBehindLedger := present.Revision < known.Revision // the rules on lost writes report that
+	if !ok || known.Created == 0 || isBehindLedger {
+		return found
 	}
 	if !known.Is(present) {
-		d.add(d.deletedKubernetes(known, present))
-		return
+		found = append(found, deletedKubernetes(c, known, present))
+		return found
 	}
-	for _, a := range d.APIServers {
+	for _, a := range c.apiServers {
 		if prefix := KubernetesPrefix(a.Prefix); a.runs() && prefix != known.Prefix && !slices.Contains(known.Neighbours, prefix) {
-			d.add(Finding{
+			found = append(found, Finding{
 				Where: a.Machine, Code: KubernetesLost, Needs: Inspection, Next: status,
 				What:   fmt.Sprintf("the kube-apiserver has --etcd-prefix=%s, so it sees none of the objects below %s", prefix, known.Prefix),
 				Remedy: fmt.Sprintf("set --etcd-prefix=%s and restart it; %s", known.Prefix, acceptKubernetes),
 			})
 		}
 	}
+	return found
 }
 
-func (d *diagnosis) deletedKubernetes(known, present Kubernetes) Finding {
-	f := Finding{Where: Cluster, Code: KubernetesLost, Needs: Choice, Warning: d.Kubernetes.ForOperation}
+func deletedKubernetes(c *cluster, known, present Kubernetes) Finding {
+	f := Finding{Where: Cluster, Code: KubernetesLost, Needs: Choice, Warning: !c.Setup.Inspects} // the loss must not stop an operation
 	change := "is gone"
 	if present.Created != 0 {
 		change = "was created again"
 	}
 	f.What = fmt.Sprintf("the objects of Kubernetes below %s were deleted: the namespace kube-system %s; muster last saw it at %s",
 		known.Prefix, change, known.Seen.Format(time.RFC3339))
-	if d.Backup == nil {
+	if c.backup == nil {
 		f.Next = Command{Verb: BackupList}
 		f.Remedy = fmt.Sprintf("%s, and restore the newest snapshot from before the loss (revision %d still had the objects); %s",
 			f.Next.run(), known.Revision, acceptKubernetes)

@@ -67,26 +67,37 @@ func unencryptedKeys() Finding {
 	}
 }
 
-func (d *diagnosis) kubernetesKeys() {
-	if d.Workstation.Exposure.Unencrypted {
-		d.add(unencryptedKeys())
+func kubernetesKeys(c *cluster) (found Findings) {
+	if c.Setup.Exposure.Unencrypted {
+		found = append(found, unencryptedKeys())
 	}
-	for _, k := range d.KubernetesKeys {
+	for _, k := range keysOfMachines(c) {
 		if f, differ := k.Finding(); differ && len(k.Lacks) == 0 {
-			d.add(f)
+			found = append(found, f)
 		}
 	}
+	return found
 }
 
 // lostEncryptionKey reports Secrets that a kube-apiserver cannot read with its present file.
-func (d *diagnosis) lostEncryptionKey(a APIServer) (Finding, bool) {
-	at := slices.IndexFunc(d.KubernetesKeys, func(k KubernetesKeys) bool { return k.Machine == a.Machine && len(k.Lacks) > 0 })
+func lostEncryptionKey(c *cluster, a APIServer) (Finding, bool) {
+	all := keysOfMachines(c)
+	at := slices.IndexFunc(all, func(k KubernetesKeys) bool { return k.Machine == a.Machine && len(k.Lacks) > 0 })
 	if at < 0 {
 		return Finding{}, false
 	}
 	return Finding{
 		Where: a.Machine, Code: KubernetesKeysDiffer, Needs: Inspection, Next: status,
-		What:   "stored Secrets need the encryption key " + strings.Join(d.KubernetesKeys[at].Lacks, ", ") + ", which the EncryptionConfiguration of the kube-apiserver lacks",
+		What:   "stored Secrets need the encryption key " + strings.Join(all[at].Lacks, ", ") + ", which the EncryptionConfiguration of the kube-apiserver lacks",
 		Remedy: "add that key to the file again, keep the present ones, and restart the kube-apiserver; muster certs export --for control-plane DIR writes the saved keys",
 	}, true
+}
+
+func keysOfMachines(c *cluster) (all []KubernetesKeys) {
+	for _, m := range c.APIServerHosts {
+		if keys, ok := m.Keys.Get(); ok {
+			all = append(all, keys...)
+		}
+	}
+	return all
 }

@@ -11,102 +11,122 @@ func (a APIServer) down() bool {
 }
 
 // isExpected is false for a machine without a kube-apiserver, and for one that waits for the installation of Kubernetes.
-func (o Observation) isExpected(a APIServer) bool {
-	unused := o.Use.State == Present && !o.Use.Value.HasObjects
-	return !a.NotFound && !(a.Idle && (unused || o.Partial))
+func (e Evidence) isExpected(a APIServer) bool {
+	unused := e.Use.Is(func(u StoreUse) bool { return !u.HasObjects })
+	neverStarted := a.Idle && (unused || e.Setup.Partial)
+	return !a.NotFound && !neverStarted
 }
 
 // Stores says whether clients can write through a kube-apiserver. It is empty if none is expected to run.
-func (o Observation) Stores(a APIServer) Writes {
-	refusedByClients := !a.ServesUntil.IsZero() && a.ServesUntil.Before(o.Now)
+func (e Evidence) Stores(a APIServer) Writes {
+	refusedByClients := !a.ServesUntil.IsZero() && a.ServesUntil.Before(e.Now)
 	switch {
-	case !o.isExpected(a):
+	case !e.isExpected(a):
 		return ""
-	case a.down() || refusedByClients || o.leasesEnded():
+	case a.down() || refusedByClients || e.leasesEnded():
 		return WritesFail
 	case a.Ready || a.NoOverride:
 		return WritesWork
 	}
-	return o.Use.Value.of(a.Lease)
+	if use, ok := e.Use.Get(); ok {
+		return use.of(a.Lease)
+	}
+	return WritesUnknown
 }
 
-// kubernetes says whether any kube-apiserver can store. It is empty if muster knows none.
-func (d *diagnosis) kubernetes() Writes {
-	seen := map[Writes]bool{WritesUnknown: slices.ContainsFunc(d.Gaps, func(g Gap) bool { return g.Topic == KubeAPIServer })}
-	for _, a := range d.APIServers {
-		seen[d.Stores(a)] = true
-		if a.NotFound && a.Listed && d.Use.Value.written() { // it may be the one that writes
+// kubernetesWrites says whether any kube-apiserver can store. It is empty if muster knows none.
+func kubernetesWrites(c *cluster) Writes {
+	seen := map[Writes]bool{WritesUnknown: c.MayMissAPIServers()}
+	for _, a := range c.apiServers {
+		seen[c.Stores(a)] = true
+		if a.NotFound && a.Listed && c.Use.Is(StoreUse.written) { // it may be the one that writes
 			seen[WritesUnknown] = true
 		}
 	}
 	switch {
-	case d.leasesEnded():
+	case c.leasesEnded():
 		seen = map[Writes]bool{WritesFail: true}
-	case seen[WritesUnknown] && d.Use.Value.written():
+	case seen[WritesUnknown] && c.Use.Is(StoreUse.written):
 		seen[WritesWork] = true
 	}
 	for _, answer := range []Writes{WritesWork, WritesUnknown, WritesFail} {
-		if seen[answer] && !d.Partial {
+		if seen[answer] && !c.Setup.Partial {
 			return answer
 		}
 	}
 	return ""
 }
 
-// kubernetesDown makes sure that a problem says why no kube-apiserver can store.
-func (d *diagnosis) kubernetesDown() {
-	if d.kubernetes() != WritesFail || d.has(CertificatesExpired) {
-		return
+// The following three rules make sure that a problem says why no kube-apiserver can store.
+
+// apiServersInOutage is for a cluster in which another finding hides the rules on kube-apiservers.
+func apiServersInOutage(c *cluster) Findings {
+	if kubernetesWrites(c) != WritesFail {
+		return nil
 	}
-	if !d.askedAPIServers {
-		d.apiServers()
+	return apiServersBesideProblem(c)
+}
+
+// byFindingOnAPIServers hides a rule on the kube-apiservers behind a higher one, which has judged them with more care.
+func byFindingOnAPIServers(_ *cluster, higher, _ Finding) bool {
+	lacksEncryptionKey := higher.Code == KubernetesKeysDiffer && !higher.Warning
+	return lacksEncryptionKey || slices.Contains([]Code{APIServerLockedOut, APIServerOutdated, APIServerNotReady}, higher.Code)
+}
+
+func unreadAPIServersInOutage(c *cluster) (found Findings) {
+	if kubernetesWrites(c) != WritesFail {
+		return nil
 	}
-	for _, g := range d.Gaps {
-		if g.Topic == KubeAPIServer && !d.told(g) {
-			d.add(Finding{
-				Where: g.Where, Code: APIServerNotReady, Needs: Machine, Next: status,
-				What:   "no kube-apiserver renews its lease in the database, and " + g.cause(),
-				Remedy: "start the machine, or repair the access to it; if it is lost, follow docs/cluster-down.md#a-lost-control-plane",
-			})
-		}
-	}
-	if _, found := d.found.First(); !found {
-		d.add(Finding{
-			Where: Cluster, Code: APIServerNotReady, Needs: Inspection, Next: status,
-			What: "no kube-apiserver renews its lease in the database, and muster does not know why", Remedy: "read the logs of the kube-apiservers",
+	for _, r := range c.failedReads(kubeAPIServer) {
+		found = append(found, Finding{
+			Where: r.Where, Code: APIServerNotReady, Needs: Machine, Next: status,
+			What:   "no kube-apiserver renews its lease in the database, and " + r.cause(),
+			Remedy: "start the machine, or repair the access to it; if it is lost, follow docs/cluster-down.md#a-lost-control-plane",
 		})
 	}
+	return found
+}
+
+func unexplainedOutage(c *cluster) Findings {
+	if kubernetesWrites(c) != WritesFail {
+		return nil
+	}
+	return Findings{{
+		Where: Cluster, Code: APIServerNotReady, Needs: Inspection, Next: status,
+		What:   "no kube-apiserver renews its lease in the database, and muster does not know why",
+		Remedy: "read the logs of the kube-apiservers",
+	}}
 }
 
 // apiServerNotFound counts the leases, because muster cannot see every kube-apiserver that works.
-func (d *diagnosis) apiServerNotFound(a APIServer) (Finding, bool) {
-	listed := len(slices.DeleteFunc(slices.Clone(d.APIServers), func(a APIServer) bool { return !a.Listed && !a.Ready }))
-	use := d.Use.Value
+func apiServerNotFound(c *cluster, a APIServer) (Finding, bool) {
+	listed := len(slices.DeleteFunc(slices.Clone(c.apiServers), func(a APIServer) bool { return !a.Listed && !a.Ready }))
+	use, known := c.Use.Get()
 	missing, remedy := a.Listed && len(use.Leases) < listed && !use.Renewed, "install or start its control plane, or delete the machine from kubernetes.apiservers"
 	if a.Stacked && !a.Listed {
-		missing = !use.written() && !slices.ContainsFunc(d.APIServers, func(other APIServer) bool { return !other.NotFound })
+		missing = !use.written() && !slices.ContainsFunc(c.apiServers, func(other APIServer) bool { return !other.NotFound })
 		remedy = "put its manifest back into /etc/kubernetes/manifests, or create the control plane"
 	}
 	return Finding{
 		Where: a.Machine, Code: APIServerNotReady, Warning: true, Needs: Inspection, Next: status,
 		What:   "the cluster has the data of Kubernetes, but this machine has no process, unit or manifest of a kube-apiserver",
 		Remedy: remedy,
-	}, a.NotFound && use.HasNamespaces && missing
+	}, known && a.NotFound && use.HasNamespaces && missing
 }
 
 // withKubernetes puts the state of Kubernetes into a verdict on the members, unless it works.
-func (d *diagnosis) withKubernetes(v Verdict) Verdict {
+func withKubernetes(c *cluster, found Findings, v Verdict) Verdict {
 	down := "KUBERNETES IS DOWN: no kube-apiserver can write"
-	if slices.ContainsFunc(d.APIServers, func(a APIServer) bool { return a.Fails }) { // it may still accept some requests
+	if slices.ContainsFunc(c.apiServers, func(a APIServer) bool { return a.Fails }) { // it may still accept some requests
 		down = "KUBERNETES IS DOWN: no kube-apiserver is ready"
 	}
-	v.Kubernetes = d.kubernetes()
+	v.Kubernetes = kubernetesWrites(c)
 	if v.Kubernetes != "" && v.Writes == WritesFail { // a health check only reads
 		v.Kubernetes = WritesFail
 	}
 	// A kube-apiserver that only keeps its health private is no reason for doubt.
-	doubtful := d.has(APIServerNotReady, APIServerLockedOut) || slices.ContainsFunc(d.Gaps, func(g Gap) bool { return g.Topic == KubeAPIServer })
-	if _, lost := d.found.With(KubernetesLost).First(); lost {
+	doubtful := found.has(APIServerNotReady, APIServerLockedOut) || c.MayMissAPIServers()
+	if _, lost := found.With(KubernetesLost).First(); lost {
 		v.Text = "KUBERNETES LACKS ITS OBJECTS; " + v.Text
 	}
 	switch {
@@ -114,7 +134,7 @@ func (d *diagnosis) withKubernetes(v Verdict) Verdict {
 		v.Text = down + "; " + v.Text
 	case v.Kubernetes == WritesFail:
 		v.Text += "; " + down
-	case v.Kubernetes != WritesWork && v.Writes == WritesWork && doubtful && !d.Partial:
+	case v.Kubernetes != WritesWork && v.Writes == WritesWork && doubtful && !c.Setup.Partial:
 		v.Text += "; UNKNOWN whether Kubernetes works"
 	}
 	return v

@@ -6,25 +6,26 @@ import (
 	"testing"
 
 	"muster/kvserver/report"
+	"muster/provision/base/reading"
 )
 
 func TestKubernetesIsTheFirstAnswer(t *testing.T) {
 	at := func(machine string, a APIServer) accident {
 		a.Machine = machine
-		return func(o *Observation) { o.APIServers = append(o.APIServers, a) }
+		return runs(a)
 	}
 	holds := func(use StoreUse) accident {
-		return func(o *Observation) { o.Use = Reading[StoreUse]{State: Present, Value: use} }
+		return func(o *scenario) { o.Use = reading.Value(use) }
 	}
 	fails := func(step ConnectionStep) []Connection {
 		return []Connection{{Member: "c", Address: "c:2379", Step: step}}
 	}
 	crashes, idle := APIServer{Stopped: "it ends", Run: Run{Quote: Quote{Line: "unknown flag"}}}, APIServer{Stopped: "inactive", Idle: true, Unit: "api.service"}
 	ended, leased := holds(StoreUse{HasNamespaces: true, HasIdentities: true}), holds(StoreUse{HasNamespaces: true, Leases: []string{"x"}})
-	away, unsteady := unread("k", KubeAPIServer), APIServer{Ready: true, Run: Run{Crashes: 3}}
+	away, unsteady := unreadAPIServer("k"), APIServer{Ready: true, Run: Run{Crashes: 3}}
 	hidden := APIServer{NotFound: true, Listed: true}
 	for name, c := range map[string]struct {
-		seen    Observation
+		seen    Evidence
 		answer  Writes
 		healthy bool
 		says    string
@@ -51,16 +52,16 @@ func TestKubernetesIsTheFirstAnswer(t *testing.T) {
 		"stopped":                {after(3, at("a", idle), holds(StoreUse{HasObjects: true})), WritesFail, false, "systemctl start api.service"},
 		"the only one":           {after(3, at("a", crashes)), WritesFail, false, "unknown flag"},
 		"one of two":             {after(3, at("a", crashes), at("b", APIServer{Ready: true})), WritesWork, true, "unknown flag"},
-		"beside an unread":       {after(3, at("a", crashes), unread("b", KubeAPIServer)), WritesUnknown, true, "unknown flag"},
+		"beside an unread":       {after(3, at("a", crashes), unreadAPIServer("b")), WritesUnknown, true, "unknown flag"},
 		"beside a problem":       {after(3, at("a", crashes), on("c", stops)), WritesFail, false, "unknown flag"},
 		"its member is away":     {after(3, at("a", APIServer{NoStore: true, Members: []string{"c"}, Connections: fails(Connect)}), on("c", vanishes)), WritesFail, false, "has only c"},
 		"foreign certificate":    {after(3, at("a", APIServer{NotReady: "timeout", ClientFile: "x.crt", Connections: fails(BeAccepted)})), WritesFail, false, "certificate x.crt"},
 		"no member is reached":   {after(3, at("a", APIServer{NoStore: true, Connections: append(fails(Connect), fails(Connect)...)})), WritesFail, false, "rule on a first"},
 		"open connections":       {after(3, at("a", APIServer{Ready: true, Connections: fails(LoadFiles)})), WritesWork, false, "cannot load"},
 		"next start":             {after(3, at("a", APIServer{Ready: true, Obstacles: []string{"sa.key is missing"}})), WritesWork, true, "sa.key is missing"},
-		"cluster for events":     {after(3, at("a", crashes), func(o *Observation) { o.Partial = true }), "", true, "unknown flag"},
-		"lost encryption key": {after(3, at("a", APIServer{Ready: true}), func(o *Observation) {
-			o.KubernetesKeys = []KubernetesKeys{{Machine: "a", Changed: []string{"encryption.yaml"}, Lacks: []string{"old"}}}
+		"cluster for events":     {after(3, at("a", crashes), func(o *scenario) { o.Setup.Partial = true }), "", true, "unknown flag"},
+		"lost encryption key": {after(3, at("a", APIServer{Ready: true}), func(o *scenario) {
+			o.APIServerHosts[0].Keys = reading.Value([]KubernetesKeys{{Machine: "a", Changed: []string{"encryption.yaml"}, Lacks: []string{"old"}}})
 		}), WritesWork, false, "need the encryption key old"},
 	} {
 		found := Of(c.seen)
@@ -73,26 +74,18 @@ func TestKubernetesIsTheFirstAnswer(t *testing.T) {
 }
 
 func TestOneCauseIsOneFinding(t *testing.T) {
-	closed := func(route Route, to ...string) func(*Host) {
-		return func(h *Host) {
-			h.Closed = to
-			for _, name := range to {
-				h.Paths = append(h.Paths, Path{To: name, Address: name + ":2380", Fault: Filtered, Route: route})
-			}
-		}
-	}
 	plain := Route{Device: "eth0"}
 	trial := func(fault string) accident {
-		return on("c", func(h *Host) { h.Trial = Reading[[]string]{State: Present, Value: []string{fault}} })
+		return on("c", func(h *machine) { h.StartCheck = reading.Value([]string{fault}) })
 	}
-	isolated := func(own func(*Host)) Observation {
+	isolated := func(own func(*machine)) Evidence {
 		return after(3, on("c", waits), on("c", own), on("ab", closed(plain, "c")))
 	}
-	for fix, seen := range map[string]Observation{
+	for fix, seen := range map[string]Evidence{
 		"on c run `firewall-cmd":      isolated(closed(plain, "a", "b")),
 		"docker0 has taken the route": isolated(closed(Route{Device: "docker0"}, "a", "b")),
 		"a route to a":                isolated(closed(Route{Error: "Network is unreachable"}, "a", "b")),
-		"bring back the interface":    isolated(func(h *Host) { silent(h); h.LostAddress = "192.0.2.3" }),
+		"bring back the interface":    isolated(func(h *machine) { silent(h); h.LostAddress = "192.0.2.3" }),
 		"its VPN":                     after(3, on("abc", vanishes)),
 		"muster apply before":         after(3, trial("private key does not match public key")),
 		"muster replace c":            after(3, trial("its raft log is missing (reason="+string(report.Damaged)+")")),

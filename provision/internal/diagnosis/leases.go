@@ -1,7 +1,10 @@
 package diagnosis
 
 import (
+	"fmt"
 	"slices"
+
+	"muster/provision/base/reading"
 )
 
 // written reports that a kube-apiserver has stored something in the last seconds.
@@ -24,39 +27,51 @@ func (u StoreUse) of(lease string) Writes {
 const noLease = "it does not renew its lease in the database"
 
 // leasesEnded reports that no kube-apiserver stores, whatever its health check says. That check only reads.
-func (o Observation) leasesEnded() bool {
-	use := o.Use.Value
-	mayHaveNone := slices.ContainsFunc(o.APIServers, func(a APIServer) bool {
+func (e Evidence) leasesEnded() bool {
+	use, known := e.Use.Get()
+	mayHaveNone := slices.ContainsFunc(e.APIServers(), func(a APIServer) bool {
 		if use.HasIdentities {
 			return a.NoReconciler && a.Ready
 		}
 		return a.NoReconciler || a.Ready
 	})
-	return use.silent() && !mayHaveNone
+	return known && use.silent() && !mayHaveNone
 }
 
 // settled returns the dependents with the health that the leases show of those whose check has given no answer.
 func (k Dependents) settled() Dependents {
+	if k.Partial || k.Copy { // the leases are in another cluster
+		return k
+	}
 	k.Machines = slices.Clone(k.Machines)
-	for i := range k.Machines {
-		servers := slices.Clone(k.Machines[i].Servers.Value)
-		for j, s := range servers {
-			switch shown := k.Store.Value.of(s.Lease); {
-			case !s.Undecided() || k.Partial || k.Copy:
-			case shown == WritesWork:
-				servers[j].Health = Reading[bool]{State: Present}
-			case shown == WritesFail:
-				servers[j].Health = Reading[bool]{State: Absent, Error: noLease}
-			case k.Store.State == Failed && s.Health.State == Present:
-				servers[j].Health = Reading[bool]{State: Failed, Error: "its lease cannot be read: " + k.Store.Error}
-			}
+	for i, m := range k.Machines {
+		servers, ok := m.Servers.Get()
+		if !ok {
+			continue
 		}
-		k.Machines[i].Servers.Value = servers
+		servers = slices.Clone(servers)
+		for j, s := range servers {
+			servers[j].Health = k.healthByLease(s)
+		}
+		k.Machines[i].Servers = reading.Value(servers)
 	}
 	return k
 }
 
+func (k Dependents) healthByLease(s KubeServer) Reading[bool] {
+	switch use, known := k.Store.Get(); {
+	case !s.Undecided():
+	case known && use.of(s.Lease) == WritesWork:
+		return reading.Value(false)
+	case known && use.of(s.Lease) == WritesFail:
+		return reading.Without[bool](reading.Absent(noLease))
+	case k.Store.Failed() && s.Health.Present():
+		return reading.Without[bool](fmt.Errorf("its lease cannot be read: %w", k.Store.Err()))
+	}
+	return s.Health
+}
+
 // Undecided reports a health check that is private, or has not answered.
 func (s KubeServer) Undecided() bool {
-	return s.Health.State == Failed || (s.Health.State == Present && !s.Health.Value)
+	return s.Health.Failed() || s.Health.Is(func(isPublic bool) bool { return !isPublic })
 }

@@ -3,7 +3,6 @@ package diagnosis
 import (
 	"fmt"
 	"net"
-	"net/url"
 	"slices"
 	"strings"
 )
@@ -87,75 +86,57 @@ type closedPath struct {
 	weight   int
 }
 
-func (d *diagnosis) closedPaths() (all []closedPath) {
-	for _, h := range d.hosts {
-		for _, to := range d.only(func(to host) bool { return slices.Contains(h.Closed, to.Name) && h.LostAddress+to.LostAddress == "" }) {
-			c := closedPath{from: h.Name, to: to.Name, Finding: Finding{
-				Where: h.Name + " -> " + to.Name, Code: PortClosed, Needs: Network, Next: status,
-				What:   fmt.Sprintf("%s listens at %s, but %s cannot connect to it", to.Name, to.InstalledPeerURL, h.Name),
-				Remedy: "allow these connections in the firewalls on and between the hosts, and check internalAddress in the inventory",
-			}}
-			if c.Warning = h.Member.Serves && to.Member.Serves; c.Warning {
-				c.What = fmt.Sprintf("%s can open no new connection to %s at %s, which it needs after a restart", h.Name, to.Name, to.InstalledPeerURL)
+func closedPaths(c *cluster) (all []closedPath) {
+	for _, h := range c.examined {
+		paths, ok := h.ClosedPaths.Get()
+		if !ok || h.LostAddress != "" {
+			continue
+		}
+		for _, p := range paths {
+			to, examined := c.named(p.To).withFacts()
+			if !examined || to.LostAddress != "" {
+				continue
 			}
-			if at := slices.IndexFunc(h.Paths, func(p Path) bool { return p.To == to.Name }); at >= 0 {
-				p := h.Paths[at]
-				c.What, c.Remedy = c.What+": "+p.Cause(), p.Fix()
-				_, c.weight = p.Route.fix(p.Address)
+			f := Finding{Where: h.Name + " -> " + to.Name, Code: PortClosed, Needs: Network, Next: status, Remedy: p.Fix()}
+			f.What = fmt.Sprintf("%s listens at %s, but %s cannot connect to it", to.Name, to.InstalledPeerURL, h.Name)
+			if h.Serves() && to.Serves() { // over connections that are older than the fault
+				f.Warning = true
+				f.What = fmt.Sprintf("%s can open no new connection to %s at %s, which it needs after a restart", h.Name, to.Name, to.InstalledPeerURL)
 			}
-			all = append(all, c)
+			f.What += ": " + p.Cause()
+			_, weight := p.Route.fix(p.Address)
+			all = append(all, closedPath{f, h.Name, to.Name, weight})
 		}
 	}
 	return all
 }
 
 // closedPorts gives one finding for all paths that have one host in common, with the best explanation among them.
-func (d *diagnosis) closedPorts() {
-	paths := d.closedPaths()
-	for _, h := range d.hosts {
-		if len(paths) < 2 || slices.ContainsFunc(paths, func(c closedPath) bool { return c.from != h.Name && c.to != h.Name }) {
+func closedPorts(c *cluster) (found Findings) {
+	paths := closedPaths(c)
+	for _, h := range c.hosts {
+		if len(paths) < 2 || slices.ContainsFunc(paths, func(closed closedPath) bool { return closed.from != h.Name && closed.to != h.Name }) {
 			continue
 		}
 		// A wrong route is that of the common host, and so is a closed firewall.
-		rank := func(c closedPath) int {
-			if (c.weight > 0) == (c.from == h.Name) {
-				return 2*c.weight + 1
+		rank := func(closed closedPath) int {
+			if (closed.weight > 0) == (closed.from == h.Name) {
+				return 2*closed.weight + 1
 			}
-			return 2 * c.weight
+			return 2 * closed.weight
 		}
 		best := slices.MaxFunc(paths, func(a, b closedPath) int { return rank(a) - rank(b) })
 		var others []string
-		for _, c := range paths {
-			if c.Where != best.Where {
-				others = append(others, c.Where)
+		for _, closed := range paths {
+			if closed.Where != best.Where {
+				others = append(others, closed.Where)
 			}
 		}
 		best.What += "; also closed: " + strings.Join(others, ", ")
 		paths = []closedPath{best}
 	}
-	for _, c := range paths {
-		d.add(c.Finding)
+	for _, closed := range paths {
+		found = append(found, closed.Finding)
 	}
-}
-
-// lostAddresses comes before the rules on routes and ports, whose symptoms it explains.
-func (d *diagnosis) lostAddresses() {
-	for _, h := range d.only(func(h host) bool {
-		return h.LostAddress != "" && h.data.state == intact && !d.moved(h) && h.Member.ID == ""
-	}) {
-		key := "internalAddress"
-		if client, err := url.Parse(h.ClientURL); err == nil && client.Hostname() == h.LostAddress && !sameHost(client, h.PeerURL) {
-			key = "clientAddress"
-		}
-		d.add(Finding{
-			Where: h.Name, Code: AddressChanged, Needs: Inventory, Next: status,
-			What:   "no interface of the host has the address " + h.LostAddress + " any more, which its member uses",
-			Remedy: "bring back the interface, tunnel or DHCP lease with that address, or enter its new address in the inventory (" + key + ")",
-		})
-	}
-}
-
-func sameHost(a *url.URL, other string) bool {
-	b, err := url.Parse(other)
-	return err == nil && a.Hostname() == b.Hostname()
+	return found
 }

@@ -14,10 +14,10 @@ type SourceKind int
 
 // Of two sources with the same writes, the earlier kind is preferred.
 const (
-	Copy       SourceKind = iota // the data of a member
-	Continuous                   // a history in the continuous backup
-	File                         // a snapshot
-	Witness                      // a trace of writes, from which they cannot be restored
+	MemberData    SourceKind = iota // the data of a member
+	Continuous                      // a history in the continuous backup
+	File                            // a snapshot
+	WriteEvidence                   // a trace of writes, from which they cannot be restored
 )
 
 // Source is a place that has writes of the cluster.
@@ -68,30 +68,28 @@ func byCompleteness(a, b Source) int {
 	return cmp.Or(cmp.Compare(b.Data.Term, a.Data.Term), cmp.Compare(b.Data.Index, a.Data.Index))
 }
 
-func (d *diagnosis) replaced(cluster string) bool { return d.records.Replaced(cluster) }
-
-// sources returns all sources of this cluster, in the order of preference.
-func (d *diagnosis) sources(from string) (all []Source) {
+// sourcesOf returns all sources of this cluster, in the order of preference.
+func sourcesOf(c *cluster, from string) (all []Source) {
 	var unserved []Source
-	for _, h := range d.hosts {
-		if !h.Unfinished.NoHistory {
-			all = append(all, d.sourcesOn(h)...)
+	for _, h := range c.hosts {
+		if !h.Facts.Is(func(f Facts) bool { return f.Unfinished.NoHistory }) {
+			all = append(all, sourcesOn(c, h)...)
 			continue
 		}
-		for _, s := range ofKind(d.sourcesOn(h), Copy) {
+		for _, s := range ofKind(sourcesOn(c, h), MemberData) {
 			s.unserved = true
 			unserved = append(unserved, s)
 		}
 	}
 	// The operator has given up the data of a replaced cluster, but not what that has written since.
-	if slices.ContainsFunc(ofKind(all, Copy), func(s Source) bool { return !d.replaced(s.Holds.Cluster) }) {
-		all = slices.DeleteFunc(all, func(s Source) bool { return d.replaced(s.Holds.Cluster) && !d.revived(s) && s.Name != from })
+	if slices.ContainsFunc(ofKind(all, MemberData), func(s Source) bool { return !c.replaced(s.Holds.Cluster) }) {
+		all = slices.DeleteFunc(all, func(s Source) bool { return c.replaced(s.Holds.Cluster) && !revived(c, s) && s.Name != from })
 	}
-	if seen, ok := d.remembered(all); ok {
-		all = append(all, newSource(Witness, "the ledger", seen))
+	if seen, ok := remembered(c, all); ok {
+		all = append(all, newSource(WriteEvidence, "the ledger", seen))
 	}
-	all = slices.Concat(all, d.backupsOf(all), d.remains(all))
-	if hasOthers := len(ofKind(all, Copy, Continuous, File)) > 0; hasOthers {
+	all = slices.Concat(all, backupsOf(c, all), orphanedLog(c, all))
+	if hasOthers := len(ofKind(all, MemberData, Continuous, File)) > 0; hasOthers {
 		unserved = slices.DeleteFunc(unserved, func(s Source) bool { return s.Name != from })
 	}
 	all = append(all, unserved...)
@@ -103,40 +101,34 @@ func (d *diagnosis) sources(from string) (all []Source) {
 }
 
 // revived reports whether the copy of a replaced cluster has been part of a quorum since the restore.
-func (d *diagnosis) revived(s Source) bool {
-	return s.Serves || s.Data.Time != nil && slices.ContainsFunc(d.hosts, func(h host) bool {
+func revived(c *cluster, s Source) bool {
+	return s.Serves || s.Data.Time != nil && slices.ContainsFunc(c.examined, func(h examinedHost) bool {
 		return !h.Unfinished.NoHistory && !h.Restored.IsZero() && s.Data.Time.After(h.Restored)
 	})
 }
 
-func (d *diagnosis) sourcesOn(h host) []Source {
-	m, read := h.Member, h.Data
-	if h.Mismatch != nil {
+func sourcesOn(c *cluster, h host) []Source {
+	if h.Facts.Is(func(f Facts) bool { return f.Mismatch != nil }) {
 		return nil
 	}
-	if m.Serves && (read == nil || read.Problem != "" || m.Revision > 0) {
-		at := report.End(cmp.Or(m.ClusterID, h.data.cluster), m.Lineage)
-		at.Revision = m.Revision
-		s := newSource(Copy, h.Name, at)
-		if s.Serves, s.InMemory = true, h.data.state == emptied; read != nil {
-			s.Data = *read
-		}
-		return []Source{s}
+	read := h.Inspected()
+	// A member that has told its revision is ahead of its files.
+	if h.Serves() && (read == nil || read.Problem != "" || h.Revision() > 0) {
+		return []Source{servingSource(h)}
 	}
-	if read == nil {
-		s := newSource(Copy, h.Name, report.Position{Cluster: h.data.cluster})
-		if s.unread, s.fork = true, h.data.fork; s.fork != nil {
-			s.acknowledged.Revision = s.fork.Own.Revision
-		}
-		successor := h.data.state == foreign && h.data.cluster == h.ClusterID && slices.ContainsFunc(d.serving(), func(live host) bool { return slices.Contains(h.Replaces, live.data.cluster) })
-		if h.DataError != "" || h.data.state != intact && h.data.state != diverged && !h.data.clone && !successor {
-			return nil
-		}
-		return []Source{s}
+	examined, ok := h.withFacts()
+	switch {
+	case !ok:
+		return nil
+	case read == nil:
+		return unreadSource(c, examined)
 	}
 	applied := report.At(read.Cluster, read.Lineage)
-	trace := newSource(Witness, "the damaged data on "+h.Name, applied)
-	s := Source{Name: h.Name, Holds: applied.MovedTo(read.Index), acknowledged: applied, Data: *read, Serves: m.Serves, damaged: h.data.state == damaged, removed: h.WasRemoved()}
+	trace := newSource(WriteEvidence, "the damaged data on "+h.Name, applied)
+	s := Source{
+		Name: h.Name, Holds: applied.MovedTo(read.Index), acknowledged: applied, Data: *read,
+		Serves: h.Serves(), damaged: h.data.state == damaged, removed: examined.WasRemoved(),
+	}
 	if read.Replayed != "" {
 		s.Holds = report.At(read.Cluster, read.Replayed)
 	}
@@ -150,18 +142,49 @@ func (d *diagnosis) sourcesOn(h host) []Source {
 	return []Source{s}
 }
 
+func servingSource(h host) Source {
+	var lineage report.Lineage // without it, only revisions are compared; unreadHistory reports that
+	if history, ok := h.History.Get(); ok {
+		lineage = history.Lineage
+	}
+	at := report.End(cmp.Or(h.AnsweredCluster(), h.data.cluster), lineage)
+	at.Revision = h.Revision()
+	s := newSource(MemberData, h.Name, at)
+	s.Serves, s.InMemory = true, h.data.state == emptied
+	if read := h.Inspected(); read != nil {
+		s.Data = *read
+	}
+	return s
+}
+
+// unreadSource returns the data of a host that was not inspected, if it may be of use.
+func unreadSource(c *cluster, h examinedHost) []Source {
+	// Its data looks foreign only because members of the cluster that it has replaced serve again.
+	isSuccessor := h.data.state == foreign && h.data.cluster == h.ClusterID &&
+		slices.ContainsFunc(c.serving(), func(live host) bool { return slices.Contains(h.Replaces, live.data.cluster) })
+	mayBeOfUse := h.data.state == intact || h.data.state == diverged || h.data.clone || isSuccessor
+	if !mayBeOfUse || h.Data.Is(func(d Data) bool { return d.Unusable != "" }) {
+		return nil
+	}
+	s := newSource(MemberData, h.Name, report.Position{Cluster: h.data.cluster})
+	s.unread, s.fork = true, h.data.fork
+	if s.fork != nil {
+		s.acknowledged.Revision = s.fork.Own.Revision
+	}
+	return []Source{s}
+}
+
 // remembered returns what the workstation has seen, unless the hosts have a cluster that was created
 // or restored since.
-func (d *diagnosis) remembered(onHosts []Source) (report.Position, bool) {
-	w := d.Workstation
-	seen := report.Position{Cluster: w.ClusterID, Lineage: w.Lineage, Revision: w.Revision}
-	current := slices.DeleteFunc(slices.Clone(onHosts), func(s Source) bool { return d.replaced(s.Holds.Cluster) })
+func remembered(c *cluster, onHosts []Source) (report.Position, bool) {
+	seen := report.Position{Cluster: c.ledger.ClusterID, Lineage: lineageInLedger(c), Revision: c.ledger.Reached}
+	current := slices.DeleteFunc(slices.Clone(onHosts), func(s Source) bool { return c.replaced(s.Holds.Cluster) })
 	same := slices.ContainsFunc(current, func(s Source) bool {
 		// Without a lineage, a cluster that was created again looks like one that was set back.
-		certain := len(w.Lineage.Terms) > 0 && w.Lineage.ID == s.Holds.Lineage.ID
+		certain := len(seen.Lineage.Terms) > 0 && seen.Lineage.ID == s.Holds.Lineage.ID
 		return related(s.Holds, seen) && (certain || !s.Serves)
 	})
-	return seen, w.ClusterID != "" && !d.replaced(w.ClusterID) && (same || len(current) == 0)
+	return seen, seen.Cluster != "" && !c.replaced(seen.Cluster) && (same || len(current) == 0)
 }
 
 func related(a, b report.Position) bool {
@@ -169,29 +192,32 @@ func related(a, b report.Position) bool {
 	return relation != report.Unrelated
 }
 
-// unknowns names the places that could not be read.
-func (d *diagnosis) unknowns() (doubts []string) {
-	if d.Backup != nil && d.Backup.ReadError != "" {
-		doubts = append(doubts, "the continuous backup cannot be read: "+d.Backup.ReadError)
+// unreadPlaces names the places that could not be read.
+func unreadPlaces(c *cluster) (doubts []string) {
+	if c.Store.Failed() {
+		doubts = append(doubts, "the continuous backup cannot be read: "+c.Store.Reason())
 	}
-	if away := d.only(func(h host) bool { return h.data.state == unknown && h.Mismatch == nil }); len(away) > 0 {
+	isAway := func(h host) bool {
+		return h.data.state == unknown && !h.Facts.Is(func(f Facts) bool { return f.Mismatch != nil })
+	}
+	if away := only(c.hosts, isAway); len(away) > 0 {
 		doubts = append(doubts, "the data on "+names(away, ", ")+" is out of reach")
 	}
-	for _, g := range d.Gaps {
-		if d.isDoubt(g) && g.Topic != Store && d.named(g.Where).Unreachable == "" {
-			doubts = append(doubts, g.String())
+	for _, r := range c.failed {
+		if isDoubt(c, r) && !r.is(backupStore) && !c.Of(r.Where).Facts.Failed() {
+			doubts = append(doubts, r.String())
 		}
 	}
 	return doubts
 }
 
 // flaws are the signs in a source itself that it lacks writes, or has wrong ones.
-func (d *diagnosis) flaws(s Source) (doubts []string) {
-	if s.Name != "" && d.replaced(s.Holds.Cluster) {
+func flaws(c *cluster, s Source) (doubts []string) {
+	if s.Name != "" && c.replaced(s.Holds.Cluster) {
 		doubts = append(doubts, fmt.Sprintf("a restore has replaced cluster %s, and %s has nothing that was written since", s.Holds.Cluster, s))
 	}
-	if b := d.Backup; b != nil && b.EmptyPlace != "" && s.Kind == File {
-		doubts = append(doubts, "the continuous backup may have newer writes, but "+b.EmptyPlace+" is empty, so check that it is mounted")
+	if c.Store.Absent() && s.Kind == File {
+		doubts = append(doubts, "the continuous backup may have newer writes, but "+c.Setup.BackupTo+" is empty, so check that it is mounted")
 	}
 	if s.unserved {
 		doubts = append(doubts, fmt.Sprintf("%s is only the snapshot of a restore that has never served, and the old data is beside it", s))

@@ -3,20 +3,22 @@ package diagnosis
 import (
 	"strings"
 	"testing"
+
+	"muster/provision/base/reading"
 )
 
 func TestWhatTheKubeletDoesNotStart(t *testing.T) {
 	pod := func(name, refusal string, copies ...string) accident {
-		return func(o *Observation) {
-			o.Stacked = true
-			o.StaticPods = append(o.StaticPods, StaticPod{
+		return func(o *scenario) {
+			o.Setup.Stacked = true
+			o.APIServerHosts = []APIServerHost{{Name: "a", StaticPods: reading.Value([]StaticPod{{
 				Machine: "a", Namespace: SystemNamespace, Name: name, Manifest: "/k/m/" + name + ".yaml", Copies: copies, Refusal: Quote{Line: refusal},
-			})
+			}})}}
 		}
 	}
-	bar := func(b ImageBar) accident { return on("a", func(h *Host) { h.Surroundings.ImageBar = b }) }
+	bar := func(b ImageBar) accident { return on("a", func(h *machine) { h.around.ImageBar = b }) }
 	for name, c := range map[string]struct {
-		seen    Observation
+		seen    Evidence
 		code    Code
 		warning bool
 		remedy  string

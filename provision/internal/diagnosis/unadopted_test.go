@@ -3,16 +3,13 @@ package diagnosis
 import (
 	"strings"
 	"testing"
+
+	"muster/provision/base/reading"
 )
 
 func TestUnadoptedEtcdWithoutOneMember(t *testing.T) {
-	o := Observation{Gaps: []Gap{{Where: "a", Topic: MemberMetrics, Error: "connection refused"}}}
-	for _, name := range []string{"a", "b", "c"} {
-		h := Host{Name: name}
-		h.OtherEtcd = name != "c"
-		o.Hosts = append(o.Hosts, h)
-	}
-	found := Of(o)
+	otherEtcd := func(h *machine) { h.OtherEtcd = true; fail(&h.Metrics); h.Member = reading.Value(Answer{}) }
+	found := Of(after(3, on("abc", isNew), on("ab", otherEtcd)))
 	if len(found) != 1 || !strings.HasSuffix(found[0].What, "runs on a, b, but not on c") {
 		t.Errorf("findings: %+v", found)
 	}

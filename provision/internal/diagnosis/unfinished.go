@@ -46,17 +46,17 @@ func UnfinishedRestoreFix(canAbort, aborting bool) string {
 	return "run muster restore again to finish it"
 }
 
-func (d *diagnosis) isSealed() bool { return slices.ContainsFunc(d.alarmed("CORRUPT"), isSeal) }
+func isSealed(c *cluster) bool { return slices.ContainsFunc(c.alarmed("CORRUPT"), isSeal) }
 
 // switched returns the hosts of a new cluster whose operation has not ended. They may lack its IDs.
-func (d *diagnosis) switched() []host {
-	return d.only(func(h host) bool { return h.Unfinished.Finish.Verb != "" })
+func switched(c *cluster) []examinedHost {
+	return only(c.examined, func(h examinedHost) bool { return h.Unfinished.Finish.Verb != "" })
 }
 
 // heldSpace continues a finding with the size of the working files.
-func (d *diagnosis) heldSpace() string {
+func heldSpace(c *cluster) string {
 	var most int64
-	for _, h := range d.hosts {
+	for _, h := range c.examined {
 		most = max(most, h.Unfinished.Bytes)
 	}
 	if most == 0 {
@@ -65,99 +65,97 @@ func (d *diagnosis) heldSpace() string {
 	return fmt.Sprintf("; its working files take up to %s on a host", size(most))
 }
 
-// interrupted reports an operation in the middle of its switch.
-func (d *diagnosis) interrupted() {
-	hosts := d.only(func(h host) bool { return h.Interrupted.Verb != "" })
+// interrupted returns the hosts on which an operation is in the middle of its switch.
+func interrupted(c *cluster) []examinedHost {
+	return only(c.examined, func(h examinedHost) bool { return h.Interrupted.Verb != "" })
+}
+
+func interruptedOperation(c *cluster) Findings {
+	hosts := interrupted(c)
 	if len(hosts) == 0 {
-		d.sealedByAdoption()
-		return
+		return sealedByAdoption(c)
 	}
 	command, blocked := hosts[0].Interrupted, "all other changes"
-	if d.isSealed() || len(d.serving()) == 0 {
+	if isSealed(c) || !c.Serves() {
 		blocked = "writes and " + blocked
 	}
 	f := Finding{
 		Where: Cluster, Code: Interrupted, Next: command, Remedy: "unless it still runs, " + command.run() + " again; it resumes",
-		What: fmt.Sprintf("%s has not ended on %s, and blocks %s%s", command, names(hosts, ", "), blocked, d.heldSpace()),
+		What: fmt.Sprintf("%s has not ended on %s, and blocks %s%s", command, names(hosts, ", "), blocked, heldSpace(c)),
 	}
-	if command.Verb == Restore {
-		d.interruptedRestore(f, hosts[0].Unfinished)
-		return
-	}
-	if command == (Command{Verb: Adopt}) && hosts[0].Unfinished.InPlace {
-		f.Remedy += "; to return to the old etcd instead, " + undoAdoption.run()
-	}
-	if hosts[0].Unfinished.InPlace {
-		d.add(f)
-		return
-	}
-	away := len(d.only(func(h host) bool { return h.Unreachable != "" }))
-	if command == undoAdoption || away > 0 {
-		f.What = fmt.Sprintf("an adoption or its undo has not ended on %s, and blocks %s%s", names(hosts, ", "), blocked, d.heldSpace())
+	inPlace, away := hosts[0].Unfinished.InPlace, len(c.unreachable())
+	switch {
+	case command.Verb == Restore:
+		return Findings{interruptedRestore(c, f, hosts[0].Unfinished)}
+	case inPlace && command != (Command{Verb: Adopt}):
+	case !inPlace && (command == undoAdoption || away > 0): // only the undo works without all hosts
+		f.What = fmt.Sprintf("an adoption or its undo has not ended on %s, and blocks %s%s", names(hosts, ", "), blocked, heldSpace(c))
 		f.Next, f.Remedy = undoAdoption, "unless it still runs, "+undoAdoption.run()+"; the old etcd then serves with all writes"
-	} else {
+		if away > 0 && 2*away < len(c.hosts) { // the undo does not wait for a minority
+			f.place = first
+		}
+	default:
 		f.Remedy += "; to return to the old etcd instead, " + undoAdoption.run()
 	}
-	if away > 0 && 2*away < len(d.hosts) { // the undo does not wait for a minority
-		d.found = slices.Insert(d.found, 0, f)
-	} else {
-		d.add(f)
-	}
+	return Findings{f}
 }
 
 // interruptedRestore completes the finding for a restore. Only the abort works while a host is away.
-func (d *diagnosis) interruptedRestore(f Finding, restore Unfinished) {
+func interruptedRestore(c *cluster, f Finding, restore Unfinished) Finding {
 	aborting := f.Next == AbortRestore
 	f.Remedy = "unless it still runs, " + UnfinishedRestoreFix(restore.CanAbort, aborting)
 	if restore.Source != "" {
 		f.What += "; its snapshot is " + restore.Source
 	}
-	if restore.CanAbort && len(d.serving()) > 0 { // as after a reboot; to finish the restore would lose their new writes
+	if restore.CanAbort && c.Serves() { // as after a reboot; to finish the restore would lose their new writes
 		f.Next, f.What = AbortRestore, f.What+"; the old members serve again"
 	}
-	away := d.only(func(h host) bool { return h.Unreachable != "" })
+	away := c.unreachable()
 	if len(away) == 0 || !restore.CanAbort {
-		d.add(f)
-		return
+		return f
 	}
 	if f.Next = AbortRestore; !aborting {
 		f.Remedy = fmt.Sprintf("unless it still runs, %s%s; to finish it instead, get access to %s, and run muster restore again",
 			AbortRestore.run(), bringsBack, names(away, ", "))
 	}
-	if endsOutage := restore.OldServed && 2*len(away) < len(d.hosts); endsOutage {
-		d.found = slices.Insert(d.found, 0, f)
-	} else {
-		d.add(f)
+	if endsOutage := restore.OldServed && 2*len(away) < len(c.hosts); endsOutage {
+		f.place = first
 	}
+	return f
 }
 
 // sealedByAdoption reports adopted members that refuse writes. That comes before their repair, which needs writes.
-func (d *diagnosis) sealedByAdoption() {
-	returns := slices.ContainsFunc(d.hosts, func(h host) bool { return h.Unfinished.Returns })
-	adopted := slices.ContainsFunc(d.switched(), func(h host) bool { return h.Unfinished.Finish.Verb == Adopt })
-	if !d.isSealed() || len(d.serving()) == 0 || (!returns && !adopted) {
-		return
+func sealedByAdoption(c *cluster) Findings {
+	returns := slices.ContainsFunc(c.examined, func(h examinedHost) bool { return h.Unfinished.Returns })
+	adopted := slices.ContainsFunc(switched(c), func(h examinedHost) bool { return h.Unfinished.Finish.Verb == Adopt })
+	if !isSealed(c) || !c.Serves() || (!returns && !adopted) {
+		return nil
 	}
 	command := undoAdoption
 	if adopted {
 		command = Command{Verb: Adopt}
 	}
 	f := Finding{
-		Where: Cluster, Code: WritesBlocked, Next: command,
-		What:   fmt.Sprintf("%s has blocked writes with the alarm CORRUPT, and has not ended; the members have all data%s", command, d.heldSpace()),
+		Where: Cluster, Code: WritesBlocked, Next: command, place: first,
+		What:   fmt.Sprintf("%s has blocked writes with the alarm CORRUPT, and has not ended; the members have all data%s", command, heldSpace(c)),
 		Remedy: fmt.Sprintf("unless it still runs, run %s again; to allow writes without it, run %s", command, disarm),
 	}
-	if len(d.examined()) < len(d.hosts) {
+	if len(servingExamined(c)) < len(c.hosts) {
 		f.Next, f.Remedy = disarm, "unless it still runs, "+disarm.run()+" to allow writes"
 	}
-	d.found = slices.Insert(d.found, 0, f)
+	return Findings{f}
 }
 
-// unfinished reports an operation before or after its switch, which blocks nothing.
-func (d *diagnosis) unfinished() {
+// unfinishedOperation reports an operation before or after its switch, which blocks nothing.
+func unfinishedOperation(c *cluster) Findings { return lastSteps(c, false) }
+
+// unfinishedBesideProblem is that finding for a cluster in which the last steps would fail.
+func unfinishedBesideProblem(c *cluster) Findings { return lastSteps(c, true) }
+
+func lastSteps(c *cluster, hasProblem bool) (found Findings) {
 	f := Finding{Where: Cluster, Code: NotFinished, Warning: true, Next: apply}
-	outdated := d.only(func(h host) bool { return h.Unfinished.Outdated && !h.Unfinished.Lost })
-	switch hosts := d.switched(); {
+	outdated := only(c.examined, func(h examinedHost) bool { return h.Unfinished.Outdated && !h.Unfinished.Lost })
+	switch hosts := switched(c); {
 	case len(hosts) > 0:
 		begun := hosts[0].Unfinished.Finish
 		if begun.Verb != Restore { // a pasted restore could replace data later
@@ -165,46 +163,47 @@ func (d *diagnosis) unfinished() {
 		}
 		f.What = fmt.Sprintf("%s has started the new cluster, but has not taken its last steps; that blocks nothing", begun)
 		f.Remedy = "unless it still runs, " + f.Next.run() + " to finish it; all writes since then stay"
-		if begun.Verb == Restore && len(d.APIServers) > 0 {
+		if begun.Verb == Restore && len(c.apiServers) > 0 {
 			f.What, f.Warning = f.What+", but Kubernetes may still act on the replaced state", false
 		}
 	case len(outdated) > 0:
 		f.What = "the record of a restore that was given up is left on " + names(outdated, ", ") + "; that blocks nothing"
 		f.Remedy = apply.run() + " to delete it"
-	case d.heldSpace() != "":
+	case heldSpace(c) != "":
 		f.What = "a restore, a recovery or a change of the server has ended before it replaced any data"
 		f.Remedy = "unless that command still runs, " + apply.run() + " to give it up and delete those files"
-		f = d.afterServerChange(f)
+		f = afterServerChange(c, f)
 	default:
-		return
+		return found
 	}
-	if _, broken := d.found.First(); broken {
+	if hasProblem {
 		f.Next, f.Warning, f.Remedy = status, true, "repair the cluster first, then "+status.run()
 	}
-	if hosts := d.switched(); len(hosts) > 0 && hosts[0].Unfinished.CanAbort {
+	if hosts := switched(c); len(hosts) > 0 && hosts[0].Unfinished.CanAbort {
 		f.Remedy += "; the new cluster has had no quorum yet, so you can instead " + AbortRestore.run() + bringsBack
 	}
-	f.What += d.heldSpace()
-	d.add(f)
+	f.What += heldSpace(c)
+	found = append(found, f)
+	return found
 }
 
 // afterServerChange completes a finding that names apply, which would also change the server.
-func (d *diagnosis) afterServerChange(f Finding) Finding {
-	if f.Next == apply && slices.ContainsFunc(d.hosts, func(h host) bool { return h.Unfinished.OtherServer }) {
+func afterServerChange(c *cluster, f Finding) Finding {
+	if f.Next == apply && slices.ContainsFunc(c.examined, func(h examinedHost) bool { return h.Unfinished.OtherServer }) {
 		f.Needs, f.Remedy = Inventory, "the hosts still have the old server: to keep it, first set server.binary back; "+f.Remedy
 	}
 	return f
 }
 
 // hasLeft reports whether muster remove has taken the member of a host out of the cluster.
-func (d *diagnosis) hasLeft(h host) bool {
-	_, listed := d.voter(h)
-	return h.Unfinished.Leaving && d.Listed && !listed
+func hasLeft(c *cluster, h examinedHost) bool {
+	_, listed := c.voter(h.Name)
+	return h.Unfinished.Leaving && c.listed && !listed
 }
 
-// removals reports such hosts. They look like those of a lost member, but replace would add them again.
-func (d *diagnosis) removals() {
-	for _, h := range d.only(d.hasLeft) {
+// removedHosts reports such hosts. They look like those of a lost member, but replace would add them again.
+func removedHosts(c *cluster) (found Findings) {
+	for _, h := range only(c.examined, func(h examinedHost) bool { return hasLeft(c, h) }) {
 		again := "; to make it a member again instead, " + Command{Replace, h.Name}.run()
 		f := Finding{
 			Where: h.Name, Code: MemberForeign, Needs: Inventory, Next: status,
@@ -215,6 +214,7 @@ func (d *diagnosis) removals() {
 			f.What += ", but has not ended"
 			f.Remedy = "unless it still runs, " + f.Next.run() + " again, and then " + f.Remedy
 		}
-		d.add(f)
+		found = append(found, f)
 	}
+	return found
 }

@@ -4,25 +4,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"muster/provision/base/reading"
 )
-
-func silent(h *Host) { h.Member = Member{Problem: "no answer", Unknown: true} }
-func refusesSSH(h *Host) {
-	*h = Host{Name: h.Name, Unreachable: "no key is accepted", Member: h.Member}
-}
-func is(c Condition) func(*Host) { return func(h *Host) { h.Member.Condition = c } }
-
-func unread(where string, topic Topic) accident {
-	return func(o *Observation) { o.Gaps = append(o.Gaps, Gap{Where: where, Topic: topic, Error: "timeout"}) }
-}
-
-func after(size int, accidents ...accident) Observation {
-	o := healthy(size)
-	for _, happen := range accidents {
-		happen(&o)
-	}
-	return o
-}
 
 func TestEverydayIncidents(t *testing.T) {
 	const (
@@ -30,9 +14,9 @@ func TestEverydayIncidents(t *testing.T) {
 		down     = "NO QUORUM: writes fail"
 		noSSH    = "a host-unreachable: status (machine); b host-unreachable: status (machine); c host-unreachable: status (machine)"
 	)
-	fast, hangs := on("ab", is(Condition{Sync: time.Millisecond})), is(Condition{Pending: 9 * time.Second})
+	fast, hangs := on("ab", syncs(time.Millisecond)), func(h *machine) { h.condition.DiskPending = 9 * time.Second }
 	for name, c := range map[string]struct {
-		seen     Observation
+		seen     Evidence
 		verdict  string
 		health   Health // of the last host
 		findings string
@@ -42,35 +26,36 @@ func TestEverydayIncidents(t *testing.T) {
 		"stopped":          {after(3, on("c", stops)), two, Failing, "c member-stopped: apply"},
 		"two stopped":      {after(3, on("a", waits), on("bc", stops)), down, Failing, "b member-stopped: apply; c member-stopped: apply"},
 		"away and stopped": {after(3, on("a", vanishes), on("b", waits), on("c", stops)), down, Failing, "c member-stopped: apply; a host-unreachable: status (machine)"},
-		"emptied, and a closed route": {after(3, on("c", empties), unread("a", OwnRoute)), two + "; some checks were not possible", Failing,
+		"emptied, and a closed route": {after(3, on("c", empties), on("a", func(h *machine) { fail(&h.OwnRoute) })), two + "; some checks were not possible", Failing,
 			"a not-read: status (inspection); c member-emptied: replace c"},
 		"silent":               {after(3, on("c", silent)), two + "; c could not be asked; some checks were not possible", HealthUnknown, "c not-read: logs c (inspection)"},
-		"silent, but it votes": {after(3, on("c", silent), on("c", is(Condition{Heard: true}))), all, HealthUnknown, "c member-failing: logs c (inspection)"},
-		"lost to the leader":   {after(3, on("c", vanishes), on("c", is(Condition{Silent: time.Minute}))), two, Failing, "c host-unreachable: status (machine)"},
+		"silent, but it votes": {after(3, on("c", silent), on("c", lastHeard(0, 0))), all, HealthUnknown, "c member-failing: logs c (inspection)"},
+		"lost to the leader":   {after(3, on("c", vanishes), on("c", lastHeard(time.Minute, 0))), two, Failing, "c host-unreachable: status (machine)"},
 		"no SSH":               {after(3, on("abc", refusesSSH)), all + "; the hosts were not examined", Healthy, noSSH},
 		"no route at all": {after(3, on("abc", vanishes)), "UNKNOWN whether prod serves: a, b, c could not be asked", HealthUnknown,
 			"cluster host-unreachable: status (machine)"},
-		"the last copy may be in memory": {after(1, on("a", silent), on("a", func(h *Host) { h.HasData = false })),
-			"UNKNOWN whether prod serves: a could not be asked", HealthUnknown, "cluster not-read: status (machine)"},
-		"snapshots not read": {after(3, on("a", waits), on("bc", empties), unread("b", HostSnapshots)), down, Failing, "cluster majority-lost: recover (inspection) blocks"},
-		"busy disk":          {after(3, fast, on("c", is(Condition{Sync: 20 * time.Millisecond, Pending: time.Second}))), all, Healthy, ""},
-		"slow disk":          {after(3, fast, on("c", is(Condition{Sync: 30 * time.Millisecond}))), all, Degraded, "c slow-disk: doctor (disk) warning"},
-		"equally slow disks": {after(3, on("abc", is(Condition{Sync: 30 * time.Millisecond}))), all, Healthy, ""},
-		"hanging disk":       {after(3, on("c", silent), on("c", hangs)), two, Failing, "c disk-hangs: exec c -- dmesg (disk)"},
+		"the last copy may be in memory": {after(1, on("a", silent), on("a", func(h *machine) { h.HasData = false })),
+			"UNKNOWN whether prod serves: a could not be asked", HealthUnknown,
+			"cluster not-read: status (machine); a not-read: status (inspection) warning"},
+		"snapshots not read": {after(3, on("a", waits), on("bc", empties), on("b", func(h *machine) { fail(&h.Scheduled) })), down, Failing, "cluster majority-lost: recover (inspection) blocks"},
+		"busy disk":          {after(3, fast, on("c", syncs(20*time.Millisecond))), all, Healthy, ""},
+		"slow disk":          {after(3, fast, on("c", syncs(30*time.Millisecond))), all, Degraded, "c slow-disk: doctor (disk) warning"},
+		"equally slow disks": {after(3, on("abc", syncs(30*time.Millisecond))), all, Healthy, ""},
+		"hanging disk":       {after(3, on("c", waits), on("c", hangs)), two, Failing, "c disk-hangs: exec c -- dmesg (disk)"},
 		"two hanging disks":  {after(3, on("bc", hangs)), down, Failing, "b disk-hangs: exec b -- dmesg (disk); c disk-hangs: exec c -- dmesg (disk)"},
-		"lag":                {after(3, on("c", is(Condition{Heard: true, Lag: time.Minute}))), all, Degraded, "c member-lags: doctor (inspection) warning"},
-		"wrong data": {after(3, on("c", func(h *Host) { h.Member.Hash = "2" })),
+		"lag":                {after(3, on("c", lastHeard(0, time.Minute))), all, Degraded, "c member-lags: doctor (inspection) warning"},
+		"wrong data": {after(3, on("c", func(h *machine) { h.Hash = reading.Value("2") })),
 			"prod serves with 3 of 3 members; none may fail, because c must be repaired first", Failing, "c data-differs: replace c"},
-		"crash":     {after(3, on("c", func(h *Host) { h.Crash = "oom-kill" })), all, Degraded, "c member-restarted: logs c (inspection) warning"},
-		"elections": {after(3, on("c", is(Condition{Elections: 4}))), all, Healthy, "cluster frequent-elections: doctor (inspection) warning"},
-		"drop-in": {after(3, on("c", func(h *Host) { h.Settings = Settings{Differences: []string{"x"}, DropIn: "override.conf"} })), all, Healthy,
+		"crash":     {after(3, on("c", func(h *machine) { h.log.Crash = "oom-kill" })), all, Degraded, "c member-restarted: logs c (inspection) warning"},
+		"elections": {after(3, on("c", func(h *machine) { h.condition.Now, h.condition.LeaderChanges = now, []time.Time{now, now, now, now} })), all, Healthy, "cluster frequent-elections: doctor (inspection) warning"},
+		"drop-in": {after(3, on("c", func(h *machine) { h.settings = Settings{Differences: []string{"x"}, DropIn: "override.conf"} })), all, Healthy,
 			"c settings-differ: plan (inventory) warning"},
-		"recover was killed": {after(3, alarm("CORRUPT", "6d7573746572"), on("ab", func(h *Host) { h.HasData = false })),
+		"recover was killed": {after(3, alarm("CORRUPT", SealID), on("ab", func(h *machine) { h.HasData = false })),
 			"WRITES ARE BLOCKED by the alarm CORRUPT: prod serves only reads, with 3 of 3 members; 1 may fail", Failing,
 			"cluster majority-lost: recover --from a blocks; cluster writes-blocked: ctl -- alarm disarm (inspection)"},
 	} {
 		found := Of(c.seen)
-		verdict, health := VerdictOf("prod", c.seen, found).Text, HealthOf(c.seen.Hosts[len(c.seen.Hosts)-1], found)
+		verdict, health := VerdictOf("prod", c.seen, found).Text, MemberStates(c.seen, found)[len(c.seen.Hosts)-1].Health
 		if got := summary(found); got != c.findings || verdict != c.verdict || health != c.health {
 			t.Errorf("%s:\n got %s | %s | %s\nwant %s | %s | %s", name, verdict, health, got, c.verdict, c.health, c.findings)
 		}
@@ -78,11 +63,11 @@ func TestEverydayIncidents(t *testing.T) {
 }
 
 func TestAllow(t *testing.T) {
-	stranger := func(o *Observation) { o.Strangers = []Stranger{{"d", "d1"}} }
+	stranger := unlisted("d", false)
 	for name, c := range map[string]struct {
 		action  Action
 		names   string
-		seen    Observation
+		seen    Evidence
 		allowed bool
 	}{
 		"one of three":                 {Restart, "a", after(3), true},
@@ -100,8 +85,8 @@ func TestAllow(t *testing.T) {
 		"without a minority":           {LeaveOut, "ab", after(5), true},
 		"without half":                 {LeaveOut, "ab", after(4), false},
 		"first installation":           {LeaveOut, "a", after(3, on("abc", isNew)), false},
-		"heal without the ledger":      {Heal, "a", after(3, unread(Cluster, Ledger)), false},
-		"heal with a host away":        {Heal, "a", after(5, on("e", vanishes), unread("e", HostState)), true},
+		"heal without the ledger":      {Heal, "a", after(3, func(o *scenario) { fail(&o.Ledger) }), false},
+		"heal with a host away":        {Heal, "a", after(5, on("e", vanishes)), true},
 		"recover what serves":          {Salvage, "", after(3), false},
 		"recover what is unknown":      {Salvage, "", after(3, on("abc", silent)), true},
 	} {

@@ -27,29 +27,17 @@ type Verdict struct {
 	Text                     string
 }
 
-// unknown reports whether neither the member nor the leader shows if the member works.
-func (h Host) unknown() bool {
-	m := h.Member
-	return (m.Unknown || h.Unreachable != "" && m.ID == "") && !m.Heard && m.Silent == 0
-}
-
-// works reports whether the member is known to help with the quorum.
-func (h Host) works() bool {
-	m := h.Member
-	return (m.Serves || m.Unknown && m.Heard && m.Lag < longLag) && m.Pending < hangingDisk
-}
-
 // tally has the names of the voters, by what is known of them.
 type tally struct{ working, down, unknown []string }
 
-func (d *diagnosis) tally() (t tally) {
-	for _, v := range d.Voters {
-		switch h := d.named(v.Name); {
-		case slices.ContainsFunc(d.apart, func(h host) bool { return h.Name == v.Name }):
+func (c *cluster) tally() (t tally) {
+	for _, v := range c.voters {
+		switch h := c.named(v.Name); {
+		case slices.ContainsFunc(c.apart, func(h host) bool { return h.Name == v.Name }):
 			t.down = append(t.down, v.Name)
-		case slices.Contains(d.Outsiders, v.Name) || h.works():
+		case slices.ContainsFunc(c.HealthyUnlisted(), func(m UnlistedMember) bool { return m.Name == v.Name }) || h.works():
 			t.working = append(t.working, v.Name)
-		case h.Name == "" || h.unknown() && h.Member.Pending < hangingDisk:
+		case h.Name == "" || h.unknown() && !h.diskHangs():
 			t.unknown = append(t.unknown, cmp.Or(v.Name, v.PeerURL))
 		default:
 			t.down = append(t.down, v.Name)
@@ -58,96 +46,96 @@ func (d *diagnosis) tally() (t tally) {
 	return t
 }
 
-func (d *diagnosis) quorum() int { return len(d.Voters)/2 + 1 }
-
 // lacksQuorum reports whether the members that are known to be down leave no majority.
-func (d *diagnosis) lacksQuorum() bool { return len(d.Voters)-len(d.tally().down) < d.quorum() }
+func (c *cluster) lacksQuorum() bool { return len(c.voters)-len(c.tally().down) < c.quorum() }
 
-func (d *diagnosis) leaderless() []host {
-	return d.only(func(h host) bool { return h.Member.Leaderless })
+func leaderlessHosts(c *cluster) []host {
+	return only(c.hosts, func(h host) bool { return h.leaderless() })
 }
 
 // VerdictOf returns the verdict on a cluster with its findings.
-func VerdictOf(cluster string, o Observation, found Findings) Verdict {
-	d := withoutOutcasts(o)
-	d.found = found
-	t := d.tally()
-	v := Verdict{Writes: WritesUnknown, Voters: len(d.Voters), Serving: len(t.working)}
+func VerdictOf(name string, e Evidence, found Findings) Verdict {
+	c := withoutOutcasts(e)
+	t := c.tally()
+	v := Verdict{Writes: WritesUnknown, Voters: len(c.voters), Serving: len(t.working)}
 	unasked := strings.Join(t.unknown, ", ") + " could not be asked"
 	_, elsewhere := found.With(OtherCluster, NotInstalled).First()
-	switch serves := len(d.serving()) > 0; {
+	switch serves := c.Serves(); {
 	case elsewhere:
-		v.Text = "UNKNOWN whether " + cluster + " serves: the hosts of this inventory are not its members"
-	case d.lacksQuorum() && (!serves || d.has(DiskHangs)):
+		v.Text = "UNKNOWN whether " + name + " serves: the hosts of this inventory are not its members"
+	case c.lacksQuorum() && (!serves || found.has(DiskHangs)):
 		v.Writes, v.Text = WritesFail, "NO QUORUM: writes fail"
-	case d.splitText != "" && len(d.apart) == 0:
-		v.Writes, v.Serving, v.Text = WritesWork, len(d.sides()[0]), "a person must choose one of them"
+	case c.splitText != "" && len(c.apart) == 0:
+		v.Writes, v.Serving, v.Text = WritesWork, len(sidesOf(c)[0]), "a person must choose one of them"
 	case serves:
-		v.Serving = max(v.Serving, d.quorum()) // a member serves only with a majority
-		v.MayFail = max(0, v.Serving-d.quorum()-len(d.workingWithWrongData()))
-		v.Writes, v.Text = d.service(cluster, v)
+		v.Serving = max(v.Serving, c.quorum()) // a member serves only with a majority
+		v.MayFail = max(0, v.Serving-c.quorum()-len(workingWithWrongData(c, found)))
+		v.Writes, v.Text = describeService(c, found, name, v)
 		if len(t.unknown) > 0 {
 			v.Text += "; " + unasked
 		}
 		for _, f := range found.With(APIServerLockedOut) {
-			if d.kubernetes() != WritesFail {
+			if kubernetesWrites(c) != WritesFail {
 				v.Text += "; THE KUBE-APISERVER ON " + f.Where + " CANNOT USE IT"
 			}
 		}
-		v.Text += d.unexamined()
-	case len(d.leaderless()) > 0:
-		v.Text = "NO QUORUM among the members that answer: writes through " + names(d.leaderless(), ", ") + " fail; " + unasked
+		v.Text += unexamined(c, found)
+	case len(leaderlessHosts(c)) > 0:
+		v.Text = "NO QUORUM among the members that answer: writes through " + names(leaderlessHosts(c), ", ") + " fail; " + unasked
 	default:
-		v.Text = "UNKNOWN whether " + cluster + " serves: " + unasked
+		v.Text = "UNKNOWN whether " + name + " serves: " + unasked
 	}
-	v = d.withKubernetes(v)
-	v.Text = d.splitText + v.Text
+	v = withKubernetes(c, found, v)
+	v.Text = c.splitText + v.Text
 	return v
 }
 
 // workingWithWrongData returns the members that can stop by themselves at any moment.
-func (d *diagnosis) workingWithWrongData() []host {
-	return d.only(func(h host) bool { return h.works() && d.hasWrongData(h) })
+func workingWithWrongData(c *cluster, found Findings) []host {
+	return only(c.hosts, func(h host) bool {
+		_, isWrong := found.With(DataDiffers).About(h.Name)
+		return isWrong && h.works()
+	})
 }
 
-// service describes a cluster that has a quorum.
-func (d *diagnosis) service(cluster string, v Verdict) (Writes, string) {
+// describeService describes a cluster that has a quorum.
+func describeService(c *cluster, found Findings, name string, v Verdict) (Writes, string) {
 	with := fmt.Sprintf("with %d of %d members; ", v.Serving, v.Voters)
 	switch {
 	case v.MayFail > 0:
 		with += fmt.Sprintf("%d may fail", v.MayFail)
-	case len(d.workingWithWrongData()) > 0:
-		with += "none may fail, because " + names(d.workingWithWrongData(), ", ") + " must be repaired first"
+	case len(workingWithWrongData(c, found)) > 0:
+		with += "none may fail, because " + names(workingWithWrongData(c, found), ", ") + " must be repaired first"
 	case v.Serving < v.Voters:
 		with += "one more failure stops it"
 	default:
 		with += "one failure stops it"
 	}
-	if fragile := d.only(func(h host) bool {
-		_, found := d.found.Having(NoRestart).About(h.Name)
-		return (found || h.damageAtStart() != "") && h.Member.Serves
+	if fragile := only(c.hosts, func(h host) bool {
+		_, cannot := found.Having(NoRestart).About(h.Name)
+		return (cannot || h.damageAtStart() != "") && h.Serves()
 	}); len(fragile) > 0 {
 		with += ", but " + names(fragile, ", ") + " would not start again"
 	}
 	for _, alarm := range []string{"CORRUPT", "NOSPACE"} {
-		if len(d.alarmed(alarm)) > 0 {
-			return WritesFail, fmt.Sprintf("WRITES ARE BLOCKED by the alarm %s: %s serves only reads, %s", alarm, cluster, with)
+		if len(c.alarmed(alarm)) > 0 {
+			return WritesFail, fmt.Sprintf("WRITES ARE BLOCKED by the alarm %s: %s serves only reads, %s", alarm, name, with)
 		}
 	}
-	if !slices.ContainsFunc(d.serving(), func(h host) bool { return h.Member.ID != "" }) {
-		return WritesUnknown, fmt.Sprintf("UNKNOWN whether clients can connect: %s has a quorum %s", cluster, with)
+	if !slices.ContainsFunc(c.serving(), func(h host) bool { return h.Answers() }) {
+		return WritesUnknown, fmt.Sprintf("UNKNOWN whether clients can connect: %s has a quorum %s", name, with)
 	}
-	return WritesWork, cluster + " serves " + with
+	return WritesWork, name + " serves " + with
 }
 
 // unexamined ends a verdict with what is missing from it.
-func (d *diagnosis) unexamined() string {
-	switch away := d.only(func(h host) bool { return h.Unreachable != "" && h.works() }); {
-	case len(away) == len(d.hosts):
+func unexamined(c *cluster, found Findings) string {
+	switch away := only(c.hosts, func(h host) bool { return h.IsUnreachable() && h.works() }); {
+	case len(away) == len(c.hosts):
 		return "; the hosts were not examined"
 	case len(away) > 0:
 		return "; not examined: " + names(away, ", ")
-	case d.has(NotRead):
+	case found.has(NotRead):
 		return "; some checks were not possible"
 	}
 	return ""
@@ -166,22 +154,38 @@ const (
 	Empty Health = "empty"
 )
 
-// HealthOf returns the state of the member of a host.
-func HealthOf(h Host, found Findings) Health {
-	_, wrong := found.With(DataDiffers).About(h.Name)
-	_, apart := found.With(Split).About(h.Name)
+// MemberState is the state of the member of one host.
+type MemberState struct {
+	Health Health
+	// Trouble says why it is not healthy; empty if it is.
+	Trouble string
+}
+
+// MemberStates returns one for each host.
+func MemberStates(e Evidence, found Findings) (all []MemberState) {
+	for _, h := range newCluster(e).hosts {
+		wrong, _ := found.With(DataDiffers, Split).About(h.Name)
+		all = append(all, MemberState{Health: healthOf(h, found), Trouble: cmp.Or(h.trouble(), wrong.What)})
+	}
+	return all
+}
+
+func healthOf(h host, found Findings) Health {
+	_, wrong := found.With(DataDiffers, Split).About(h.Name)
 	_, weak := found.Having(Degrades).About(h.Name)
 	_, wasMember := found.With(MemberEmptied).About(h.Name)
-	switch m := h.Member; {
-	case dataOf(h).state == bare && !h.Started && !wasMember && len(found.With(MembersDiffer)) > 0:
+	examined, ok := h.withFacts()
+	isNew := ok && h.data.state == bare && !examined.Started && !wasMember
+	switch {
+	case isNew && found.has(MembersDiffer):
 		return Empty
-	case wrong || apart || len(m.Alarms) > 0 || m.Pending >= hangingDisk:
+	case wrong || len(h.Alarms()) > 0 || h.diskHangs():
 		return Failing
-	case h.unknown() || h.works() && m.ID == "":
+	case h.unknown() || h.works() && !h.Answers():
 		return HealthUnknown
-	case !m.Serves:
+	case !h.Serves():
 		return Failing
-	case weak || dataOf(h).lost():
+	case weak || h.data.lost():
 		return Degraded
 	}
 	return Healthy
@@ -195,24 +199,28 @@ func Complaint(errors []string, hasLeader bool) string {
 	return strings.Join(errors, ", ")
 }
 
-// TroubleOf says why the member of a host is not healthy; empty if it is.
-func TroubleOf(h Host, found Findings) string {
-	if h.Unreachable != "" {
-		return "host unreachable: " + h.Unreachable
+// trouble says what the readings of a host show to be wrong with its member; empty for nothing.
+func (h host) trouble() string {
+	switch v, answered := h.view(); {
+	case h.Facts.FailedFor(CommandFailed):
+		return "host not examined: " + h.Facts.Reason()
+	case h.IsUnreachable():
+		return "host unreachable: " + h.Facts.Reason()
+	case answered && h.problem() == "":
+		return Complaint(v.Errors, v.Leader != 0)
 	}
-	wrong, _ := found.With(DataDiffers, Split).About(h.Name)
-	return cmp.Or(h.Member.Problem, h.Member.Complaint, wrong.What)
+	return h.problem()
 }
 
-// unexplained reports each unhealthy member if no other rule has found a problem.
-func (d *diagnosis) unexplained() {
-	if _, found := d.found.First(); found {
-		return
-	}
-	for _, h := range slices.Backward(d.hosts) {
-		if trouble, next := TroubleOf(h.Host, d.found), (Command{Logs, h.Name}); trouble != "" {
-			f := Finding{Where: h.Name, Code: MemberFailing, What: "the member is not healthy: " + trouble, Needs: Inspection, Next: next, Remedy: next.run()}
-			d.found = slices.Insert(d.found, 0, f)
+// unexplainedMembers reports each unhealthy member. Any other problem hides it.
+func unexplainedMembers(c *cluster) (found Findings) {
+	for _, h := range slices.Backward(c.hosts) { // each takes the first place
+		if trouble, next := h.trouble(), (Command{Logs, h.Name}); trouble != "" {
+			found = append(found, Finding{
+				Where: h.Name, Code: MemberFailing, Needs: Inspection, Next: next, place: first,
+				What: "the member is not healthy: " + trouble, Remedy: next.run(),
+			})
 		}
 	}
+	return found
 }

@@ -136,12 +136,12 @@ func (e *Ledger) ClientURLs() []string {
 }
 
 // Ended reports whether a cluster was replaced or deleted.
-func (e *Ledger) Ended(clusterID string) bool {
+func (e Ledger) Ended(clusterID string) bool {
 	return clusterID != e.ClusterID && slices.Contains(e.Replaced, clusterID)
 }
 
 // Has reports whether a member has a client URL.
-func (e *Ledger) Has(clientURL string) bool {
+func (e Ledger) Has(clientURL string) bool {
 	return slices.ContainsFunc(e.Members, func(m Member) bool { return m.ClientURL == clientURL })
 }
 

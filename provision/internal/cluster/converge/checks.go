@@ -25,7 +25,7 @@ func (s *State) Preflight(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if f, blocked := s.Findings.Blocking(); blocked && s.Readings.Of(f.Where).Facts.Value.Mismatch == nil {
+	if f, blocked := s.Findings.Blocking(); blocked && s.Readings.Of(f.Where).Facts.OrZero().Mismatch == nil {
 		found.AddFinding(f)
 	}
 	if err := s.Refuse(found); err != nil {

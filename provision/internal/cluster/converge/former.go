@@ -14,7 +14,7 @@ import (
 
 // RememberFormer notes on the hosts which members have left, after an operation has changed the member list of its checkout.
 func (s *State) RememberFormer(ctx context.Context) {
-	known := collector.ReadLedger(s.Cluster).Value
+	known := collector.ReadLedger(s.Cluster).OrZero()
 	s.noteOnHosts(ctx, func(h *engine.Host, seen *actual.LastSeen) bool {
 		before := seen.Of(known.ClusterID)
 		former := slices.Sorted(slices.Values(slices.Concat(before.Former, known.Former)))

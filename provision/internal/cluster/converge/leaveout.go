@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/provision/base/reading"
 	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
@@ -53,10 +54,11 @@ func (s *State) Incomplete() error {
 
 // mayLeaveOut reports whether the operation can go on without some more hosts.
 func (s surveyor) mayLeaveOut(names []string) bool {
-	var seen diagnosis.Observation
+	var seen diagnosis.Evidence
 	for _, h := range slices.Concat(s.Hosts, s.Absent) {
 		// Until its IDs are recorded, a restored cluster is known by its snapshot.
-		seen.Hosts = append(seen.Hosts, diagnosis.Host{Name: h.Name, ClusterID: cmp.Or(h.Facts.Record.ClusterID, h.Facts.Record.Snapshot)})
+		facts := diagnosis.Facts{ClusterID: cmp.Or(h.Facts.Record.ClusterID, h.Facts.Record.Snapshot)}
+		seen.Hosts = append(seen.Hosts, diagnosis.Host{Name: h.Name, Facts: reading.Value(facts)})
 	}
 	names = slices.Concat(names, engine.Names(s.Absent))
 	named := slices.ContainsFunc(names, func(name string) bool { return slices.Contains(s.Replaces, name) })
@@ -130,7 +132,7 @@ func (s surveyor) checkFindings(found *preflight.Error) {
 	for _, f := range s.Findings.Having(diagnosis.LeavesOut) {
 		known := slices.ContainsFunc(found.Problems, func(p preflight.Problem) bool { return p.Host == f.Where })
 		present := slices.Contains(engine.Names(s.Hosts), f.Where) && !slices.Contains(s.Replaces, f.Where)
-		if present && !known && !s.Readings.Of(f.Where).Member.Value.Led() {
+		if present && !known && !s.Readings.Of(f.Where).Member.OrZero().Led() {
 			found.AddFinding(f)
 		}
 	}
@@ -219,10 +221,10 @@ func (s planner) planOmissions() (notes []plan.Change) {
 		note(e.Host, "postponed: "+e.Err.Error())
 	}
 	for _, f := range s.Findings.Having(diagnosis.Overrides) {
-		settings := s.Readings.Of(f.Where).Settings.Value
+		settings := s.Readings.Of(f.Where).Settings.OrZero()
 		restarts := len(s.Only(func(h *engine.Host) bool { return h.Name == f.Where && planning.Restarts(h.Planned) })) > 0
 		copied := f.Code == diagnosis.SecondManifest
-		switch defeats := settings.Defeats || copied && (settings.Surroundings.OtherPod || restarts); {
+		switch defeats := settings.Defeats || copied && (s.Readings.Of(f.Where).Environment.OrZero().OtherPod || restarts); {
 		case !defeats && !copied:
 		case !defeats || len(s.Replaces) > 0:
 			s.Report(engine.Warning, "plan", f.Where, f.What+"; "+f.Remedy)

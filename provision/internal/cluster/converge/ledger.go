@@ -17,34 +17,34 @@ import (
 // Remember notes in the ledger how far a cluster has come, so that a later command notices if all
 // members are set back. It keeps the older state while a finding depends on it.
 func (s *State) Remember(ctx context.Context, r *collector.Result) {
-	if r.Evidence.Ledger.State == collector.Failed || len(r.Findings.Having(diagnosis.KeepsLedger)) > 0 {
+	if r.Ledger.Failed() || len(r.Findings.Having(diagnosis.KeepsLedger)) > 0 {
 		return
 	}
-	best := -1
-	for i, h := range r.Hosts {
-		m := h.Member
-		servesOwnCluster := m.Serves && m.ClusterID != "" && m.ClusterID == h.ClusterID && m.Revision > 0
-		if servesOwnCluster && (best < 0 || diagnosis.ByEvidence(m, r.Hosts[best].Member) > 0) {
-			best = i
+	var best *diagnosis.Host
+	for i := range r.Hosts {
+		h := &r.Hosts[i]
+		isOwnCluster := h.Answers() && h.Facts.Is(func(f diagnosis.Facts) bool { return f.ClusterID == h.AnsweredCluster() })
+		if h.Serves() && isOwnCluster && h.Revision() > 0 && (best == nil || diagnosis.ByEvidence(h, best) > 0) {
+			best = h
 		}
 	}
-	if best >= 0 {
-		told := r.Evidence.Hosts[best].History.Value
-		told.Revision = r.Hosts[best].Member.Revision
-		s.rememberHistory(ctx, r.Hosts[best].ClusterID, told)
+	if best != nil {
+		told := best.History.OrZero()
+		told.Revision = best.Revision()
+		s.rememberHistory(ctx, best.AnsweredCluster(), told)
 		s.RememberKubernetes(ctx, r)
 	}
 }
 
 // RememberKubernetes notes which Kubernetes a cluster holds, unless the ledger has one that is lost. The result may be nil.
 func (s *State) RememberKubernetes(ctx context.Context, r *collector.Result) {
-	if r == nil || r.Evidence.Held.State != collector.Present {
+	if r == nil || !r.KubeIdentity.Present() {
 		return
 	}
-	held := r.Evidence.Held.Value
+	held := r.KubeIdentity.OrZero()
 	lost := held.Known.Created != 0 && !held.Known.Is(held.Kubernetes)
 	onHosts := slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return h.Facts.LastSeen.Kubernetes.Created != 0 })
-	nothingNew := held.Created == 0 && r.Evidence.Ledger.Value.Kubernetes.Created == 0 && !onHosts
+	nothingNew := held.Created == 0 && r.Ledger.OrZero().Kubernetes.Created == 0 && !onHosts
 	if lost || nothingNew {
 		return
 	}
@@ -102,13 +102,13 @@ func (s *State) noteOnHosts(ctx context.Context, change func(*engine.Host, *actu
 // answer, it keeps the ledger and returns true.
 func (s *State) RememberVerified(ctx context.Context) (doubtful bool) {
 	h := s.Hosts[0]
-	known, history := collector.ReadLedger(s.Cluster).Value, collector.ReadHistory(ctx, collector.TargetHost(h))
+	known, history := collector.ReadLedger(s.Cluster).OrZero(), collector.ReadHistory(ctx, collector.TargetHost(h))
 	known.UseHosts(collector.TargetOf(s.Run).Records())
 	s.RememberFormer(ctx)
-	told := history.Value
+	told := history.OrZero()
 	clusterID := strconv.FormatUint(s.Roster.Views[h.Name].ClusterID, 16)
-	if history.State != collector.Present {
-		return history.State == collector.Failed || known.Ended(clusterID)
+	if !history.Present() {
+		return history.Failed() || known.Ended(clusterID)
 	}
 	relation, _ := report.Compare(report.End(clusterID, told.Lineage), report.At(known.ClusterID, known.Lineage))
 	if known.History == told.History && (relation == report.Behind || relation == report.Forked) {
@@ -156,7 +156,7 @@ func (s *State) rememberHistory(ctx context.Context, clusterID string, told repo
 
 // ForgetCluster notes that the operator has given up the data of the cluster. A ledger that cannot be read stays as it is.
 func (s *State) ForgetCluster() {
-	if collector.ReadLedger(s.Cluster).Value.ClusterID != "" {
+	if collector.ReadLedger(s.Cluster).OrZero().ClusterID != "" {
 		s.NoteMembers((*workstation.Ledger).Delete)
 	}
 }

@@ -37,7 +37,7 @@ func (s *State) Foresee(judged ...error) error {
 // Risk returns what diagnosis.Allow says to a risk that the operation has found itself.
 func Risk(reason diagnosis.Reason, cause string) error {
 	return diagnosis.Allow(diagnosis.Operation{Action: diagnosis.TakeRisk, Risk: diagnosis.Risk{Reason: reason, Cause: cause}},
-		diagnosis.Observation{})
+		diagnosis.Evidence{})
 }
 
 // ForgetHarms is for an operation that takes another course.
@@ -127,9 +127,9 @@ func (s *State) Risks() (risks []plan.Risk) {
 func (s *State) Harmful() bool { return len(s.foreseen) > 0 }
 
 // observation is empty after a first apply that was interrupted.
-func (s *State) observation() diagnosis.Observation {
+func (s *State) observation() diagnosis.Evidence {
 	if s.Readings == nil {
-		return diagnosis.Observation{}
+		return diagnosis.Evidence{}
 	}
-	return s.Readings.Observation
+	return s.Readings.Evidence
 }

@@ -31,7 +31,7 @@ func (s *State) MakePlan(ctx context.Context) error {
 		p.Changes = append(p.Changes, s.ControlPlane().PlanKeys(ctx)...)
 	}
 	for _, h := range s.Hosts {
-		if s.Readings.Of(h.Name).Settings.Value.Stale && len(s.Replaces) == 0 { // as after the deletion of a drop-in
+		if s.Readings.Of(h.Name).Settings.OrZero().Stale && len(s.Replaces) == 0 { // as after the deletion of a drop-in
 			h.MarkRestartDue(true)
 		}
 		before, after := s.planner().planInterim(h)
@@ -97,7 +97,7 @@ func (s planner) planLockouts() (notes []plan.Change) {
 	if s.Readings == nil || len(s.Only(func(h *engine.Host) bool { return planning.Restarts(h.Planned) })) == 0 {
 		return nil
 	}
-	for _, f := range diagnosis.LockedOutByRestart(s.Readings.Observation) {
+	for _, f := range diagnosis.LockedOutByRestart(s.Readings.Evidence) {
 		notes = append(notes, plan.Change{
 			Action: plan.Note, Kind: plan.Certificate, Name: "client",
 			Details: []string{"the restart locks out a client: " + f.What + "; first " + f.Remedy},
@@ -113,7 +113,7 @@ func (s planner) checkEvidence(moves []plan.Change) error {
 	}
 	for _, h := range s.Only(func(h *engine.Host) bool { return h.Role == engine.Rolls || s.moves(h) }) {
 		// The records of a pull do not concern a new image.
-		bar := s.Readings.Of(h.Name).Settings.Value.Surroundings.ImageBar
+		bar := s.Readings.Of(h.Name).Environment.OrZero().ImageBar
 		if bar.Policy != "" || (len(bar.Records) > 0 && slices.Contains(h.Facts.Images, h.Want.Image)) {
 			err := fmt.Errorf("%s: the member must restart, but would not start again: %s", h.Name, bar.Cause())
 			return engine.Local(hint.Add(err, bar.Repair(h.Name).Remedy))
@@ -129,7 +129,7 @@ func (s planner) checkEvidence(moves []plan.Change) error {
 			prune.Names = append(prune.Names, c.Name)
 		}
 	}
-	if err := cmp.Or(diagnosis.Allow(prune, s.Readings.Observation), diagnosis.Allow(restart, s.Readings.Observation)); err != nil {
+	if err := cmp.Or(diagnosis.Allow(prune, s.Readings.Evidence), diagnosis.Allow(restart, s.Readings.Evidence)); err != nil {
 		return engine.Local(err)
 	}
 	return nil

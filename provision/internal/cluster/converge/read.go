@@ -145,16 +145,16 @@ func (t tools) Spans(ctx context.Context) ([]archive.Span, error) {
 // inspectTimeout allows for a large store. The upload of musterd does not count.
 const inspectTimeout = 10 * time.Minute
 
-func (t tools) Inspect(ctx context.Context, name string) (collector.Data, error) {
+func (t tools) Inspect(ctx context.Context, name string) (diagnosis.Data, error) {
 	hosts := slices.Concat(t.s.Hosts, t.s.Absent)
 	h := hosts[slices.IndexFunc(hosts, func(h *engine.Host) bool { return h.Name == name })]
 	ctx, cancel := h.WhileProgressing(ctx, inspectTimeout)
 	defer cancel()
 	found, err := t.reader.Inspect(ctx, t.s.Sources(), h)
 	if errors.Is(err, datasource.ErrUnreadable) {
-		return collector.Data{Unusable: err.Error()}, nil
+		return diagnosis.Data{Unusable: err.Error()}, nil
 	}
-	return collector.Data{Found: found}, err
+	return diagnosis.Data{Found: found}, err
 }
 
 // CheckHosts refuses to rebuild a cluster on hosts that belong to another one, or with an inventory
@@ -180,7 +180,7 @@ func APIServerHosts(r *engine.Run) (callers []collector.APIServerHost) {
 }
 
 // ReadInitialMembers reads what shows whether the members of some hosts have ever had a leader.
-func (s *State) ReadInitialMembers(ctx context.Context, names []string) diagnosis.Observation {
+func (s *State) ReadInitialMembers(ctx context.Context, names []string) diagnosis.Evidence {
 	reader := &datasource.Reader{Unlocked: true}
 	defer reader.TidyAll(ctx, s.Run)
 	return collector.ReadInitialMembers(ctx, s.Cluster, names, tools{s, reader})

@@ -70,7 +70,7 @@ func (s surveyor) markReplaced() error {
 			h.Warn(fmt.Sprintf("the member on %s is healthy (%x), so there is nothing to replace", h.Name, l.ID))
 		case listed && s.hadData(h, l) && (!hasData || lost || record.MemberID == fmt.Sprintf("%x", l.ID)):
 			replace()
-		case s.Readings.Of(h.Name).Facts.Value.Unfinished.Lost: // its restore has removed the IDs from the record
+		case s.Readings.Of(h.Name).Facts.OrZero().Unfinished.Lost: // its restore has removed the IDs from the record
 			h.Role = engine.Replaced
 		case hasData && (record.MemberID != "" || listed && lost) || !hasData && record.ClusterID != "":
 			h.Role = engine.Replaced // the member of this data is not in the list any more

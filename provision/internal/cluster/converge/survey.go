@@ -86,7 +86,7 @@ func (s *State) Ask(ctx context.Context, hosts []*engine.Host) error {
 	defer c.Close()
 	known := map[string]etcdclient.View{}
 	for _, h := range hosts {
-		if answer := s.Readings.Of(h.Name).Member.Value; answer.Led() && answer.OwnRoute {
+		if answer := s.Readings.Of(h.Name).Member.OrZero(); answer.Led() && answer.OwnRoute {
 			known[h.Name] = answer.View
 		}
 	}

@@ -108,7 +108,7 @@ func (s surveyor) changeOf(ctx context.Context, h *engine.Host) (*diagnosis.Serv
 		if next == nil {
 			return nil, nil
 		}
-		release := cmp.Or(s.Readings.Of(h.Name).Metrics.Value.Release, h.Facts.Record.Release)
+		release := cmp.Or(s.Readings.Of(h.Name).Metrics.OrZero().Release, h.Facts.Record.Release)
 		change.From, change.To = strings.TrimSpace("musterd "+release), "etcd "+next.String()
 		return change, nil
 	}
@@ -159,7 +159,7 @@ func (s surveyor) costOfTotalLoss() string {
 // after etcdctl downgrade enable. That member can go back then.
 func (s surveyor) agreedMinor(installed semver.Version) (minor int64) {
 	for _, h := range s.Hosts {
-		if v, err := semver.NewVersion(s.Readings.Of(h.Name).Metrics.Value.ClusterVersion + ".0"); err == nil {
+		if v, err := semver.NewVersion(s.Readings.Of(h.Name).Metrics.OrZero().ClusterVersion + ".0"); err == nil {
 			minor = max(minor, v.Minor)
 		}
 	}
@@ -174,8 +174,8 @@ func (s surveyor) agreedMinor(installed semver.Version) (minor int64) {
 // that is unknown or another server. A program that does not run must not prevent its own repair.
 func (s surveyor) installedEtcd(ctx context.Context, h *engine.Host) *semver.Version {
 	text := ""
-	if seen := s.Readings.Of(h.Name); seen.Metrics.Value.Release == "" {
-		text = cmp.Or(s.Roster.Views[h.Name].Version, seen.Member.Value.View.Version)
+	if seen := s.Readings.Of(h.Name); seen.Metrics.OrZero().Release == "" {
+		text = cmp.Or(s.Roster.Views[h.Name].Version, seen.Member.OrZero().View.Version)
 	}
 	ask := AskVersion(h)
 	if h.Unit().IsPod() {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/host/desired"
 	"muster/provision/plan"
 )
@@ -92,8 +91,11 @@ func (e *QuorumError) Hint() string {
 	return "start the other members first; muster status shows which of them do not answer"
 }
 
+// QuorumAtRisk is the code of that refusal.
+const QuorumAtRisk = "quorum-at-risk"
+
 // RefusalCode is the field "code" in the JSON form of the error.
-func (e *QuorumError) RefusalCode() string { return string(diagnosis.QuorumAtRisk) }
+func (e *QuorumError) RefusalCode() string { return QuorumAtRisk }
 
 // voters counts the voting members and those that answer.
 func (m Members) voters() (all, alive int) {
@@ -118,7 +120,7 @@ func (m Members) MayStop(id uint64, what string) error {
 	if i := m.index(id); i >= 0 && !m[i].Learner && m[i].Alive {
 		alive--
 	}
-	if need := diagnosis.NeededForRestart(all); alive < need {
+	if need := NeededForRestart(all); alive < need {
 		return &QuorumError{What: what, Alive: alive, Need: need}
 	}
 	return nil
@@ -272,3 +274,7 @@ func (m Members) Joining(want []desired.Member) desired.Bootstrap {
 	slices.Sort(all)
 	return desired.Bootstrap{InitialCluster: strings.Join(all, ","), State: "existing"}
 }
+
+// NeededForRestart is the number of other voters that must work while one restarts. A cluster of one or
+// two members pauses at each restart.
+func NeededForRestart(voters int) int { return min(voters/2+1, voters-1) }

@@ -36,11 +36,11 @@ func (a examination) readHandover(ctx context.Context) (diagnosis.Handover, erro
 		call, cancel := context.WithTimeout(ctx, h.Remote.Limit(2*membership.CallTimeout))
 		rights := collector.ReadRights(call, func() (*clientv3.Client, error) { return c.ClientOf(h) })
 		cancel()
-		if rights.State == collector.Present {
-			seen.Rights, seen.Unread = rights.Value, nil
+		if rights.Present() {
+			seen.Rights, seen.Unread = rights.OrZero(), nil
 			break
 		}
-		seen.Unread = append(seen.Unread, h.Name+": read the users: "+rights.Error)
+		seen.Unread = append(seen.Unread, h.Name+": read the users: "+rights.Reason())
 	}
 	return seen, a.readV2(ctx, &seen)
 }
@@ -58,12 +58,12 @@ func (a examination) readV2(ctx context.Context, into *diagnosis.Handover) error
 		if !etcdconfig.Flags(flags).On("enable-v2") {
 			continue
 		}
-		switch v2 := collector.ReadV2(ctx, h.Remote, address, config); v2.State {
-		case collector.Present:
-			into.V2 = v2.Value
+		switch v2 := collector.ReadV2(ctx, h.Remote, address, config); {
+		case v2.Present():
+			into.V2 = v2.OrZero()
 			return nil
-		case collector.Failed:
-			into.Unread = append(into.Unread, h.Name+": "+v2.Error)
+		case v2.Failed():
+			into.Unread = append(into.Unread, h.Name+": "+v2.Reason())
 		}
 	}
 	return nil

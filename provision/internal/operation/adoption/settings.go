@@ -85,11 +85,11 @@ func (a examination) surroundings(h *engine.Host, old *Old) (notes []string) {
 	if a.whyNewCA() != "" {
 		backup = "stops until it has " + h.ClientURL() + " and new certificates; also"
 	}
-	for _, job := range jobs.Value {
+	for _, job := range jobs.OrZero() {
 		notes = append(notes, fmt.Sprintf("the job %s uses etcd's tools, unit or data; a backup by etcdctl snapshot save %s change a job that needs %s or the files in %s", job, backup, old.Source, old.DataDir()))
 	}
-	if jobs.State == collector.Failed {
-		notes = append(notes, "it is not known whether backup jobs use etcd's data: "+jobs.Error)
+	if jobs.Failed() {
+		notes = append(notes, "it is not known whether backup jobs use etcd's data: "+jobs.Reason())
 	}
 	return notes
 }
@@ -117,7 +117,7 @@ func (a examination) changes() (notes []string) {
 // dropIgnoredV2 notices an etcd that is too new for its setting. musterd would heed it.
 func (o *Old) dropIgnoredV2(ctx context.Context, h *engine.Host) {
 	if config, err := o.ClientTLS(); err == nil && o.on("enable-v2") {
-		o.ignoresV2 = collector.ReadV2(ctx, h.Remote, o.httpURL(), config).State == collector.Absent
+		o.ignoresV2 = collector.ReadV2(ctx, h.Remote, o.httpURL(), config).Absent()
 	}
 }
 

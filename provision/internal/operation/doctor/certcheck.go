@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"muster/pki"
+	"muster/provision/base/reading"
 	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/collector"
@@ -81,19 +82,20 @@ func CheckCertificates(ctx context.Context, r *converge.State, in *pki.Inspectio
 		wg.Go(func() { found[len(r.Hosts)+i].readAPIServer(ctx, a) })
 	}
 	wg.Wait()
-	w := diagnosis.Workstation{
-		PKIDir: cluster.PKI.Dir, CanSign: c.CAKey != "missing", ExternalCA: cluster.PKI.External,
-		KeyElsewhere: cluster.Ignores(string(diagnosis.CAKeyMissing)), Exposure: pki.Exposure{Phase: in.Phase},
-	}
+	dir := diagnosis.CertificateDir{CanSign: c.CAKey != "missing"}
 	if err := preflight.Outdated(r.Run, r.PKI); errors.Is(err, pki.ErrOutdated) {
-		w.Outdated, w.OutdatedHint = err.Error(), hint.Of(err)
+		dir.Outdated, dir.OutdatedHint = err.Error(), hint.Of(err)
 	}
-	c.Findings = diagnosis.OfCertificateDirectory(w)
+	seen := diagnosis.Evidence{Certificates: reading.Value(dir), Setup: diagnosis.Setup{
+		PKIDir: cluster.PKI.Dir, ExternalCA: cluster.PKI.External,
+		KeyElsewhere: cluster.Ignores(string(diagnosis.CAKeyMissing)), Exposure: pki.Exposure{Phase: in.Phase},
+	}}
+	c.Findings = diagnosis.OfCertificateDirectory(seen)
 	for i, h := range slices.Concat(r.Hosts, r.APIServers) {
 		if len(found[i].problems) > 0 {
 			continue
 		}
-		if installed := found[i].installed(h, in, w); i < len(r.Hosts) {
+		if installed := found[i].installed(h, in, dir); i < len(r.Hosts) {
 			wg.Go(func() { found[i].served(ctx, h, in, installed) })
 		}
 	}
@@ -102,7 +104,7 @@ func CheckCertificates(ctx context.Context, r *converge.State, in *pki.Inspectio
 		c.Certificates = append(c.Certificates, f.certificates...)
 		c.Findings = append(c.Findings, f.problems...)
 	}
-	c.runningAPIServers(ctx, r, w)
+	c.runningAPIServers(ctx, r, seen)
 	now := time.Now()
 	copies, err := r.PKI.Copies(now)
 	if err != nil {
@@ -122,18 +124,13 @@ func CheckCertificates(ctx context.Context, r *converge.State, in *pki.Inspectio
 }
 
 // runningAPIServers adds what the delivered files do not show: a process can use other files, or earlier ones.
-func (c *CertificateCheck) runningAPIServers(ctx context.Context, r *converge.State, w diagnosis.Workstation) {
+func (c *CertificateCheck) runningAPIServers(ctx context.Context, r *converge.State, seen diagnosis.Evidence) {
 	r.FindCopy()
-	seen := diagnosis.Observation{Now: time.Now(), Workstation: w}
 	machines := kube.Machines(r.Run)
 	reached := slices.DeleteFunc(converge.APIServerHosts(r.Run), func(c collector.APIServerHost) bool {
 		return slices.ContainsFunc(machines, func(h *engine.Host) bool { return h.Name == c.Name && h.Remote == nil })
 	})
-	for _, read := range collector.ReadAPIServers(ctx, r.ControlPlane().Owner, reached) {
-		if seen.APIServers = append(seen.APIServers, read.APIServers.Value...); read.APIServers.Err() != nil {
-			c.Findings = append(c.Findings, diagnosis.Gap{Where: read.Name, Topic: diagnosis.KubeAPIServer, Error: read.APIServers.Error}.Finding())
-		}
-	}
+	seen.Now, seen.APIServerHosts = time.Now(), collector.ReadAPIServers(ctx, r.ControlPlane().Owner, reached)
 	c.Findings = append(c.Findings, diagnosis.OfAPIServerCertificates(seen)...)
 }
 
@@ -172,7 +169,7 @@ func (c *hostCertificates) readAPIServer(ctx context.Context, a *engine.Host) {
 }
 
 // installed judges the files of a host. It returns them by name.
-func (c *hostCertificates) installed(h *engine.Host, in *pki.Inspection, w diagnosis.Workstation) map[string]pki.Certificate {
+func (c *hostCertificates) installed(h *engine.Host, in *pki.Inspection, dir diagnosis.CertificateDir) map[string]pki.Certificate {
 	installed := map[string]pki.Certificate{}
 	for _, f := range h.Want.Files {
 		name, ext := strings.TrimSuffix(path.Base(f.Path), path.Ext(f.Path)), path.Ext(f.Path)
@@ -193,7 +190,7 @@ func (c *hostCertificates) installed(h *engine.Host, in *pki.Inspection, w diagn
 		one, renewed := judgeCertificate(h, in, name, text)
 		pair := installedKey(h, name)
 		pair.Differs = text != nil && !bytes.Equal(bytes.TrimSpace(text), bytes.TrimSpace(f.Content))
-		if problem := pair.Problem(w); problem != "" && !renewed && len(one.Problems) == 0 {
+		if problem := pair.Problem(dir); problem != "" && !renewed && len(one.Problems) == 0 {
 			one.Problems = append(one.Problems, problem)
 		}
 		one.Path = f.Path

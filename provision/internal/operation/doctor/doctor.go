@@ -50,7 +50,7 @@ func Examine(ctx context.Context, r *converge.State, status Status) (*Report, er
 	if err := d.examine(ctx); err != nil {
 		return nil, err
 	}
-	if status.Workstation.PKIError == "" {
+	if status.Certificates.Present() {
 		in, err := r.PKI.Inspect(desired.Certificates(r.Cluster))
 		if err != nil {
 			return nil, err
@@ -101,7 +101,7 @@ func (d *doctor) findError(code diagnosis.Code, where, what string, err error) {
 
 func (d *doctor) listHosts() {
 	for i, h := range d.run.Hosts {
-		check := HostCheck{Name: h.Name, Reached: d.status.Hosts[i].Unreachable == ""}
+		check := HostCheck{Name: h.Name, Reached: !d.status.Hosts[i].IsUnreachable()}
 		if h.Remote != nil {
 			check.SSH = h.Remote.Way()
 		}

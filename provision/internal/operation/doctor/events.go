@@ -55,12 +55,12 @@ const sameElection = 5 * time.Second
 // rememberedEvents adds what the members know since their start. That is newer than their logs, and
 // does not depend on the settings of the log or on SSH.
 func (d *doctor) rememberedEvents() {
-	for _, h := range d.status.Evidence.Hosts {
-		events := d.slowEvents(h.Condition.Value.SlowPeriods)
+	for _, h := range d.status.Hosts {
+		events := d.slowEvents(h.Condition.OrZero().SlowPeriods)
 		d.report.Events = slices.DeleteFunc(d.report.Events, func(logged Event) bool {
 			return logged.Host == h.Name && slices.ContainsFunc(events, func(e Event) bool { return e.Kind == logged.Kind && e.Time.Equal(logged.Time) })
 		})
-		for _, at := range h.Condition.Value.LeaderChanges {
+		for _, at := range h.Condition.OrZero().LeaderChanges {
 			if !slices.ContainsFunc(d.report.Events, func(e Event) bool { return e.Kind == election && e.Time.Sub(at).Abs() < sameElection }) {
 				events = append(events, Event{Time: at, Kind: election, Text: "saw the leader change"})
 			}
@@ -151,7 +151,7 @@ func (d *doctor) slowEvents(periods []report.SlowPeriod) []Event {
 // hostOf returns the name of a member, or its ID if no host has it.
 func (d *doctor) hostOf(member string) string {
 	for _, h := range d.status.Hosts {
-		if h.MemberID == member {
+		if h.Facts.OrZero().MemberID == member {
 			return h.Name
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"muster/kvserver/report"
-	"muster/provision/internal/collector"
+	"muster/provision/base/reading"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/host/journal"
 )
@@ -51,12 +51,11 @@ musterd.service: Main process exited, code=exited, status=1/FAILURE
 		entries = append(entries, journal.Entry{Time: time.Unix(int64(i), 0), Message: line})
 	}
 	d := &doctor{}
-	d.status.Hosts = []diagnosis.Host{{MemberID: "b2", Name: "b"}}
-	d.status.Evidence.Hosts = []collector.HostReadings{{Name: "a"}}
-	d.status.Evidence.Hosts[0].Condition.Value = report.Condition{
+	d.status.Hosts = []diagnosis.Host{{Name: "a"}, {Name: "b", Facts: reading.Value(diagnosis.Facts{MemberID: "b2"})}}
+	d.status.Hosts[0].Condition = reading.Value(report.Condition{
 		LeaderChanges: []time.Time{time.Unix(11, 0), time.Unix(30, 0)},
 		SlowPeriods:   []report.SlowPeriod{{Begin: time.Unix(14, 0), Cause: report.SlowNoLeader, Requests: 9, Longest: time.Second}},
-	}
+	})
 	d.addEvents("a", slices.Concat(restarts(entries), elections(entries), d.slowEvents(slowPeriods(entries))))
 	d.rememberedEvents()
 	var got strings.Builder

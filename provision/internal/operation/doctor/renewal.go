@@ -14,9 +14,9 @@ import (
 func (d *doctor) renewal() {
 	installed := slices.ContainsFunc(d.run.Hosts, func(h *engine.Host) bool { return h.Facts.Record.ClusterID != "" })
 	reported := len(d.run.Findings.With(diagnosis.NoRenewal, diagnosis.RenewalOverdue)) > 0
-	if installed && !reported && d.status.Evidence.Ledger.Err() == nil && time.Since(d.status.Ledger.RenewalRun) > diagnosis.RenewalDays*24*time.Hour {
+	if installed && !reported && d.status.Ledger.Err() == nil && time.Since(d.status.OwnLedger().RenewalRun) > diagnosis.RenewalDays*24*time.Hour {
 		what := fmt.Sprintf("nothing renews the certificates: "+
 			"no job has run muster certs renew or muster heal with success in the last %d days", diagnosis.RenewalDays)
-		d.warn(diagnosis.NoRenewal, "cluster", what, d.status.Workstation.RenewalAdvice)
+		d.warn(diagnosis.NoRenewal, "cluster", what, d.status.Setup.RenewalAdvice)
 	}
 }

@@ -32,11 +32,11 @@ func (r *Recovery) Choose(ask func(Choice) (bool, error)) func(context.Context) 
 				find.Without = append(find.Without, h.Name)
 			}
 		}
-		r.Past.Learn(ctx, r.State, datasource.Found(r.seen.Observation))
-		if r.seen.Original == nil {
+		r.Past.Learn(ctx, r.State, datasource.Found(r.seen.Evidence))
+		if !r.seen.Original.Present() {
 			find.Moves = r.Past.Moves(r.Hosts)
 		} else {
-			r.Report(engine.Note, "confirm", "", r.seen.Original.Notice())
+			r.Report(engine.Note, "confirm", "", r.seen.Original.OrZero().Notice())
 		}
 		r.chosen, r.ask, r.inMemory = find, ask, inMemory || r.fromMember
 		if err := r.announce(); err != nil {
@@ -58,10 +58,10 @@ func (r *Recovery) announce() error {
 	if r.ChangesServer {
 		return nil
 	}
-	decision := diagnosis.Rebuild(r.seen.Observation, diagnosis.Request{From: r.From})
+	decision := diagnosis.Rebuild(r.seen.Evidence, diagnosis.Request{From: r.From})
 	if !r.byHand() {
 		back := diagnosis.Operation{Action: diagnosis.GoBack, Snapshot: diagnosis.Restored{At: decision.Source.Holds, Decision: &decision}}
-		if err := r.Foresee(diagnosis.Allow(back, r.seen.Observation)); err != nil {
+		if err := r.Foresee(diagnosis.Allow(back, r.seen.Evidence)); err != nil {
 			return err
 		}
 	}
@@ -83,9 +83,9 @@ func findOf(cluster string, d diagnosis.Decision, from string) (*Choice, error) 
 		return nil, hint.Add(fmt.Errorf("%s has no data that can be used", from), "choose one of the others, or omit --from")
 	case from == "" && len(d.Best) > 1:
 		return nil, hint.Add(fmt.Errorf("%s and %s have different histories", d.Best[0], d.Best[1]), d.Advice())
-	case d.Source.Kind != diagnosis.Copy && d.Copies[0].Data.WrongData != "":
+	case d.Source.Kind != diagnosis.MemberData && d.Copies[0].Data.WrongData != "":
 		return nil, hint.Add(fmt.Errorf("%s has a wrong value", d.Copies[0]), d.Advice())
-	case d.Source.Kind != diagnosis.Copy:
+	case d.Source.Kind != diagnosis.MemberData:
 		return nil, hint.Add(fmt.Errorf("%s has newer writes than %s", d.Source, d.Copies[0]),
 			fmt.Sprintf("run %s to keep them, or %s to drop them", d.Command(*d.Source), d.Command(d.Copies[0])))
 	}
@@ -101,7 +101,7 @@ func findOf(cluster string, d diagnosis.Decision, from string) (*Choice, error) 
 		switch {
 		case s.Kind == diagnosis.Continuous && keeps && find.Backup == nil:
 			find.Backup = &s.Span
-		case keeps || s.Kind == diagnosis.Witness:
+		case keeps || s.Kind == diagnosis.WriteEvidence:
 			find.Doubts = append(find.Doubts, s.Loss())
 		}
 	}

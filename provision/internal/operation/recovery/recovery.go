@@ -5,9 +5,9 @@ package recovery
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"muster/provision/archive"
+	"muster/provision/base/reading"
 	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/collector"
@@ -90,7 +90,7 @@ func (r *Recovery) RefuseQuorum(ctx context.Context) error {
 	if r.From != "" && (rebuilds || len(r.Findings.With(diagnosis.DataDiffers)) > 0) {
 		return nil
 	}
-	if err := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Salvage}, r.seen.Observation); err != nil {
+	if err := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Salvage}, r.seen.Evidence); err != nil {
 		r.quorum = engine.Local(err)
 	}
 	if r.From != "" {
@@ -99,24 +99,21 @@ func (r *Recovery) RefuseQuorum(ctx context.Context) error {
 	return r.quorum
 }
 
-func (r *Recovery) observed(host string) *diagnosis.Host {
-	return &r.seen.Hosts[slices.IndexFunc(r.seen.Hosts, func(h diagnosis.Host) bool { return h.Name == host })]
-}
-
 // Inspect reports why the data of a host cannot be used.
 func (r *Recovery) Inspect(ctx context.Context, h *engine.Host) error {
 	if r.seen == nil {
 		return nil // Choose reads the evidence
 	}
-	switch seen := r.observed(h.Name); {
-	case seen.Member.Serves:
-	case seen.DataError != "":
-		h.Warn(seen.DataError)
-	case seen.Data != nil && seen.Data.Problem != "":
-		h.Warn("the data cannot be used: " + seen.Data.Problem)
-	case seen.Data == nil && h.Facts.Data == actual.DataFilled: // a copy that was not read may be the best one
-		var err error
-		seen.Data, err = r.tools.Inspect(ctx, r.Sources(), h)
+	seen := r.seen.Of(h.Name)
+	switch data := seen.Data.OrZero(); {
+	case seen.Serves():
+	case data.Unusable != "":
+		h.Warn(data.Unusable)
+	case data.Found != nil && data.Found.Problem != "":
+		h.Warn("the data cannot be used: " + data.Found.Problem)
+	case data.Found == nil && h.Facts.Data == actual.DataFilled: // a copy that was not read may be the best one
+		found, err := r.tools.Inspect(ctx, r.Sources(), h)
+		seen.Data = reading.Of(diagnosis.Data{Found: found}, err)
 		return err
 	}
 	return nil

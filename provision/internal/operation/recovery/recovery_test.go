@@ -8,6 +8,7 @@ import (
 
 	"muster/kvserver/report"
 	"muster/provision/archive"
+	"muster/provision/base/reading"
 	"muster/provision/hint"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
@@ -47,16 +48,16 @@ func TestChoose(t *testing.T) {
 		"no copy":                                 {nil, "", nil, false, "restore the last backup: muster restore FILE"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var seen diagnosis.Observation
+			var seen diagnosis.Evidence
 			for _, c := range test.copies {
 				history := report.Lineage{ID: 1}
 				if c.Differs {
 					history = report.Lineage{ID: 2, Terms: []report.Term{{Number: c.Term, Last: c.Index, Revision: c.Revision}}}
 				}
 				lineage, _ := history.MarshalText()
-				seen.Hosts = append(seen.Hosts, diagnosis.Host{Name: c.Host, HasData: true, Data: &report.Data{
+				seen.Hosts = append(seen.Hosts, hostWith(c.Host, &report.Data{
 					Cluster: c.Cluster, Member: cmp.Or(c.Member, c.Host), Term: c.Term, Index: c.Index, Voters: c.Voters, Votes: c.Votes, LogLost: c.LogLost, Lineage: string(lineage),
-				}})
+				}))
 			}
 			find, err := findOf("test", diagnosis.Rebuild(seen, diagnosis.Request{From: test.from}), test.from)
 			if hint.Of(err) != test.hint {
@@ -78,11 +79,12 @@ func TestChoose(t *testing.T) {
 
 func TestWrongDataBesideAnEqualBackupNeedsFrom(t *testing.T) {
 	lineage, _ := report.Lineage{ID: 1, Terms: []report.Term{{Number: 2, ID: 2, First: 1, Last: 100, Revision: 100}}}.MarshalText()
-	seen := diagnosis.Observation{
-		Hosts: []diagnosis.Host{{Name: "a", HasData: true, Data: &report.Data{
+	seen := diagnosis.Evidence{
+		Hosts: []diagnosis.Host{hostWith("a", &report.Data{
 			Cluster: "1", Member: "a", Term: 2, Index: 100, Voters: 3, Votes: true, Lineage: string(lineage), Replayed: string(lineage), WrongData: "the keys differ",
-		}}},
-		Backup: &diagnosis.Backup{Spans: []archive.Span{{Cluster: "1", History: "1", Index: 100, Revision: 100, Lineage: string(lineage)}}},
+		})},
+		Setup: diagnosis.Setup{BackupTo: "s3://bucket"},
+		Store: reading.Value([]archive.Span{{Cluster: "1", History: "1", Index: 100, Revision: 100, Lineage: string(lineage)}}),
 	}
 	_, err := findOf("test", diagnosis.Rebuild(seen, diagnosis.Request{}), "")
 	if err == nil || !strings.Contains(err.Error(), "has a wrong value") || !strings.Contains(hint.Of(err), "muster restore") {
@@ -108,9 +110,13 @@ func TestOnlyAnEqualCopyReplacesTheAcceptedOne(t *testing.T) {
 		next.Host = "b"
 		change(&next, data)
 		r := Recovery{chosen: &Choice{Copies: []Copy{used, next}}, seen: &collector.Result{}}
-		r.seen.Hosts = []diagnosis.Host{{Name: "b", Data: data}}
+		r.seen.Hosts = []diagnosis.Host{hostWith("b", data)}
 		if got := r.asGood(next, used); got != (name == "equal") {
 			t.Errorf("%s: asGood is %v", name, got)
 		}
 	}
+}
+
+func hostWith(name string, data *report.Data) diagnosis.Host {
+	return diagnosis.Host{Name: name, Facts: reading.Value(diagnosis.Facts{HasData: true}), Data: reading.Value(diagnosis.Data{Found: data})}
 }

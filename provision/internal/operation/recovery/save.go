@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/provision/base/plural"
+	"muster/provision/base/reading"
 	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/collector"
@@ -52,7 +53,7 @@ func (r *Recovery) formerServes(ctx context.Context, state phase.State) bool {
 	}
 	seen := r.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, SkipDataSources: true})
 	return slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool {
-		return slices.Contains(running, h.Name) && h.Member.Serves && len(h.Member.Alarms) == 0
+		return slices.Contains(running, h.Name) && h.Serves() && len(h.Alarms()) == 0
 	})
 }
 
@@ -77,8 +78,7 @@ func (r *Recovery) Save(ctx context.Context) error {
 			return hint.Add(err, "choose another copy with --from HOST")
 		}
 		r.Report(engine.Warning, "save", used.Host, err.Error())
-		seen := r.observed(used.Host)
-		seen.Data, seen.DataError = nil, err.Error()
+		r.seen.Of(used.Host).Data = reading.Value(diagnosis.Data{Unusable: err.Error()})
 		if r.asGood(r.chosen.Copies[1], used) {
 			r.chosen.Copies = r.chosen.Copies[1:]
 		} else if err := r.Choose(r.ask)(ctx); errors.Is(err, engine.ErrDeclined) {
@@ -107,7 +107,7 @@ func (r *Recovery) saveCopy(ctx context.Context, host string) error {
 
 // asGood reports whether a copy can replace the one that the operator has accepted.
 func (r *Recovery) asGood(next, used Copy) bool {
-	read := r.observed(next.Host).Data
+	read := r.seen.Of(next.Host).Inspected()
 	return next.Term == used.Term && next.Index == used.Index && !r.chosen.isOther(next) && (read == nil || read.WrongData == "")
 }
 

@@ -77,7 +77,7 @@ func (r *Recovery) keepWrites(ctx context.Context, h *engine.Host) error {
 	}
 	defer c.Close()
 	// A clone can pass the seal on to the original cluster, and may share its ledger.
-	clone := r.observed(h.Name).CloneOf != ""
+	clone := r.seen.Of(h.Name).Clone.Present()
 	if !clone {
 		if err := r.blockWrites(ctx, c, h); err != nil {
 			return err
@@ -128,8 +128,8 @@ func (r *Recovery) blockWrites(ctx context.Context, c *membership.Clients, h *en
 
 // mayTakeWrites is false for a member that is known to have no leader.
 func (r *Recovery) mayTakeWrites(host string) bool {
-	m := r.observed(host).Member
-	return m.Serves || m.Unknown
+	h := r.seen.Of(host)
+	return h.Serves() || h.Unanswered()
 }
 
 func (r *Recovery) permitUnblocked(ctx context.Context, h *engine.Host, cause error) error {
@@ -159,7 +159,7 @@ func (r *Recovery) allowWrites(ctx context.Context) {
 
 // withoutRunning names the commands that need no snapshot of a running member.
 func (r *Recovery) withoutRunning() string {
-	if decision := diagnosis.Rebuild(r.seen.Observation, diagnosis.Request{Stored: true}); decision.Source != nil {
+	if decision := diagnosis.Rebuild(r.seen.Evidence, diagnosis.Request{Stored: true}); decision.Source != nil {
 		return decision.Advice()
 	}
 	return "run muster restore with the last backup"

@@ -26,13 +26,13 @@ func (r *Removal) ForeseeReset() error {
 		// A stopped member is part of no quorum, but without its data the others may never get one again.
 		erases := r.Data && slices.ContainsFunc(r.Hosts, hasData)
 		switch known := collector.Remembered(r.Cluster); {
-		case known.Value.Listed > 0 && known.Value.Unlisted > 0 && (o.Silent || erases):
+		case known.OrZero().Listed > 0 && known.OrZero().Unlisted > 0 && (o.Silent || erases):
 			leavers.Unknown = "no member sends the member list, and this workstation remembers further members"
-		case known.State != collector.Present && o.Silent && r.wasVerified():
+		case !known.Present() && o.Silent && r.wasVerified():
 			leavers.Unknown = "the members run, but none sends the member list"
 		}
 	}
-	return r.Foresee(diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Uninstall, Leavers: leavers}, diagnosis.Observation{}))
+	return r.Foresee(diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Uninstall, Leavers: leavers}, diagnosis.Evidence{}))
 }
 
 func (r *Removal) wasVerified() bool {
@@ -46,7 +46,7 @@ func (r *Removal) AnnounceRemove(context.Context) error {
 		return r.Announce()
 	}
 	erase := diagnosis.Operation{Action: diagnosis.Erase, Unsaved: r.Host + ": " + f.What, Instead: "omit --data, which keeps it on the host"}
-	return cmp.Or(r.Foresee(diagnosis.Allow(erase, diagnosis.Observation{})), r.Announce())
+	return cmp.Or(r.Foresee(diagnosis.Allow(erase, diagnosis.Evidence{})), r.Announce())
 }
 
 // HasStoredData reports whether a host has data on its disk, also if an operation has moved it aside.
@@ -58,7 +58,7 @@ func HasStoredData(h *engine.Host) bool {
 func (r *Removal) MayHaveOnlyCopy() bool {
 	inMemory := slices.ContainsFunc(r.Hosts, func(h *engine.Host) bool { return h.Facts.MemberRuns() && h.Facts.Record.ClusterID != "" })
 	// A restore on other hosts may lack writes that these have. A move keeps the ID, and every write.
-	known := collector.ReadLedger(r.Cluster).Value.ClusterID
+	known := collector.ReadLedger(r.Cluster).OrZero().ClusterID
 	sameCluster := !slices.ContainsFunc(r.Hosts, func(h *engine.Host) bool { return HasStoredData(h) && h.Facts.Record.ClusterID != known })
 	elsewhere := r.outlivedByQuorum() || r.hasMoved() && sameCluster
 	return !r.isDrill && !elsewhere && (inMemory || slices.ContainsFunc(r.Hosts, HasStoredData))
@@ -94,6 +94,6 @@ func (r *Removal) outlivedByQuorum() bool {
 
 // hasMoved asks the state file: an etcd does not record its removal, and no member learns of a restore on other hosts.
 func (r *Removal) hasMoved() bool {
-	known := collector.Remembered(r.Cluster).Value
+	known := collector.Remembered(r.Cluster).OrZero()
 	return known.Listed == 0 && known.Unlisted > 0 && !r.outlook(nil).Serves
 }

@@ -31,7 +31,7 @@ func (r *Removal) outlook(removal map[string][]string) hostdata.Outlook {
 		}
 	}
 	// The list of a serving member is newer than the ledger.
-	o.Elsewhere = o.Others > 0 || !o.Serves && (r.Outlived() || collector.Remembered(r.Cluster).Value.Unlisted > 0)
+	o.Elsewhere = o.Others > 0 || !o.Serves && (r.Outlived() || collector.Remembered(r.Cluster).OrZero().Unlisted > 0)
 	for _, a := range r.APIServers {
 		if r.Host == "" && len(apiserver.Delivered(a, r.PKI)) > 0 {
 			o.APIServers = append(o.APIServers, a.Name)

@@ -18,8 +18,8 @@ import (
 // decideCopy determines whether the restored cluster is a copy.
 func (s *Restore) decideCopy(ctx context.Context, seen *collector.Result) (err error) {
 	told := s.MakesCopy
-	switch original := seen.Original; {
-	case original != nil:
+	switch original, runsElsewhere := seen.Original.Get(); {
+	case runsElsewhere:
 		s.Report(engine.Note, "examine", "", original.Notice())
 		s.becomeCopy(seen)
 	case told:
@@ -32,7 +32,7 @@ func (s *Restore) decideCopy(ctx context.Context, seen *collector.Result) (err e
 	if err != nil {
 		return err
 	}
-	if told && seen.Original == nil {
+	if told && !seen.Original.Present() {
 		s.Report(engine.Note, "examine", "", "these hosts get a COPY, which is a separate cluster; the original is not changed")
 		s.becomeCopy(seen)
 	}
@@ -65,7 +65,7 @@ func (s *Restore) copyOrReplacement(ctx context.Context, seen *collector.Result)
 		return false, nil
 	}
 	restored := diagnosis.Restored{Namesake: s.Origin.Cluster == s.Cluster.Name || (s.Origin.Cluster == "" && len(s.Cluster.Callers()) > 0)}
-	refusal := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.TakeOver, Snapshot: restored}, seen.Observation)
+	refusal := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.TakeOver, Snapshot: restored}, seen.Evidence)
 	if refusal == nil || s.AskCopy == nil {
 		return false, s.Foresee(refusal)
 	}
@@ -84,9 +84,9 @@ func (s *Restore) copyOrReplacement(ctx context.Context, seen *collector.Result)
 func (s *Restore) ownHosts(seen *collector.Result) []*engine.Host {
 	return s.Only(func(h *engine.Host) bool {
 		record := h.Facts.Record
-		read := seen.Hosts[slices.IndexFunc(seen.Hosts, func(read diagnosis.Host) bool { return read.Name == h.Name })]
-		isElsewhere := read.InstalledPeerURL != "" && read.InstalledPeerURL != read.PeerURL
-		return record.ClusterID+record.Snapshot != "" && !record.Copy && !read.WasRemoved() && !isElsewhere
+		facts := seen.Of(h.Name).Facts.OrZero()
+		isElsewhere := facts.InstalledPeerURL != "" && facts.InstalledPeerURL != seen.Of(h.Name).PeerURL
+		return record.ClusterID+record.Snapshot != "" && !record.Copy && !facts.WasRemoved() && !isElsewhere
 	})
 }
 
@@ -107,14 +107,14 @@ func (s *Restore) isOfOtherName() bool {
 // becomeCopy leaves the backup location of the inventory to the original, unless it is known to be another one.
 func (s *Restore) becomeCopy(seen *collector.Result) {
 	s.Copy.Is = true
-	if seen.Backup == nil {
+	if seen.Setup.BackupTo == "" {
 		return
 	}
 	own := s.ownClusters(seen)
 	foreign := slices.ContainsFunc(seen.Spans(), func(span archive.Span) bool { return !slices.Contains(own, span.Cluster) })
 	// An original that muster does not see may be about to write its first backup, or its share may not be mounted here.
-	undecided := len(seen.Spans()) == 0 && seen.Original == nil && !s.isOfOtherName()
-	if foreign || undecided || seen.Backup.ReadError != "" {
+	undecided := len(seen.Spans()) == 0 && !seen.Original.Present() && !s.isOfOtherName()
+	if foreign || undecided || seen.Store.Failed() {
 		s.Copy.Spares = s.Cluster.Backup.To
 	}
 }
@@ -123,7 +123,7 @@ func (s *Restore) becomeCopy(seen *collector.Result) {
 func (s *Restore) ownClusters(seen *collector.Result) []string {
 	var own Past
 	if workstation.IsSeparate(s.Cluster) || (s.isOfOtherName() && len(s.ownHosts(seen)) > 0) {
-		known := seen.Evidence.Ledger.Value
+		known := seen.Ledger.OrZero()
 		own.addClusters(append(known.Replaced, known.ClusterID)...)
 	}
 	for _, h := range s.Hosts {
@@ -131,8 +131,8 @@ func (s *Restore) ownClusters(seen *collector.Result) []string {
 			own.addClusters(h.Facts.Record.ClusterID)
 		}
 	}
-	if seen.Original != nil {
-		own.spare(seen.Original.ClusterID)
+	if seen.Original.Present() {
+		own.spare(seen.Original.OrZero().ClusterID)
 	}
 	return own.Clusters
 }

@@ -23,13 +23,13 @@ type Damage struct {
 func DamageSince(ctx context.Context, s *converge.State, restore phase.State) *Damage {
 	seen := s.ReadCluster(ctx, converge.ReadOptions{HasFacts: true})
 	if f, found := seen.Findings.Rebuild(); found {
-		serves := slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Member.Serves })
+		serves := slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Serves() })
 		return &Damage{Finding: f, Total: !serves && f.Next.Verb == diagnosis.Restore}
 	}
 	_, lost := seen.Findings.Having(diagnosis.LostMember).First()
 	_, moved := seen.Findings.With(diagnosis.AddressChanged).First()
 	outside := slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return restore.StageOf(h.Facts) < phase.Staged })
-	resized := seen.Listed && len(seen.Voters) != len(seen.Hosts)
+	resized := seen.KnowsVoters() && len(seen.Voters()) != len(seen.Hosts)
 	if !lost && !moved && !outside && !resized {
 		return nil
 	}

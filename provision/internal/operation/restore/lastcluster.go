@@ -18,13 +18,13 @@ func (s *Restore) findLast(seen *collector.Result) {
 		return
 	}
 	for _, h := range s.Hosts {
-		if id := h.Facts.Record.ClusterID; id != "" && !seen.Ledger.Ended(id) {
+		if id := h.Facts.Record.ClusterID; id != "" && !seen.OwnLedger().Ended(id) {
 			s.replaced.last = id
 			return
 		}
 	}
 	span, found := lastWindow(seen.Catalog(), s.Source)
-	if !found || seen.Ledger.Ended(span.Cluster) || !s.owns(span, seen) {
+	if !found || seen.OwnLedger().Ended(span.Cluster) || !s.owns(span, seen) {
 		return
 	}
 	s.replaced.last = span.Cluster
@@ -69,7 +69,7 @@ func lastWindow(all catalog.Catalog, source Source) (last archive.Span, found bo
 func (s *Restore) owns(span archive.Span, seen *collector.Result) bool {
 	const withoutFlag = "etcd-cluster" // the token of a static pod that has joined
 	if span.Token == "" || span.Token == withoutFlag {
-		return len(seen.Workstation.CAs) > 0 // such a drill has its own certificate directory
+		return len(seen.Certificates.OrZero().CAs) > 0 // such a drill has its own certificate directory
 	}
 	return span.Token == s.Cluster.Token
 }

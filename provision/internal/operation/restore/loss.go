@@ -127,14 +127,14 @@ func (s *Restore) foreseeNewer(ctx context.Context) error {
 	}
 	seen := s.evidence(ctx)
 	back := diagnosis.Operation{Action: diagnosis.GoBack, Snapshot: diagnosis.Restored{At: s.position(seen)}}
-	return s.Foresee(diagnosis.Allow(back, seen.Observation))
+	return s.Foresee(diagnosis.Allow(back, seen.Evidence))
 }
 
 // permitLoss is Confirm for hosts without data. A refusal must have the loss, too, so the warning comes first.
 func (s *Restore) permitLoss(ctx context.Context) error {
 	if s.plan().LosesWrites && !s.Copy.Is {
 		seen := s.evidence(ctx)
-		if seen.Workstation.Deleted.IsZero() || seen.Ledger.Revision > s.Saved.Revision { // else it is the way back of a reset
+		if seen.OwnLedger().Deleted.IsZero() || seen.OwnLedger().Revision > s.Saved.Revision { // else it is the way back of a reset
 			s.Report(engine.Warning, "confirm", "",
 				fmt.Sprintf("the snapshot ends at revision %d: ALL WRITES SINCE THEN ARE LOST", s.Saved.Revision))
 		}
@@ -151,9 +151,9 @@ func (s *Restore) pause() time.Duration {
 
 // mostAdvanced returns the state of the member with the highest revision; nil if none has answered.
 func mostAdvanced(seen *collector.Result) (most *Current) {
-	for _, h := range seen.Evidence.Hosts {
-		answers := h.Contents.State == collector.Present && !h.Facts.Value.Unfinished.NoHistory
-		if c := h.Contents.Value; answers && (most == nil || c.Revision > most.Revision) {
+	for _, h := range seen.Hosts {
+		answers := h.Contents.Present() && !h.Facts.OrZero().Unfinished.NoHistory
+		if c := h.Contents.OrZero(); answers && (most == nil || c.Revision > most.Revision) {
 			most = &Current{Member: h.Name, ClusterID: c.ClusterID, Revision: c.Revision, Keys: c.Keys}
 		}
 	}

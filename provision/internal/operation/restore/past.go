@@ -58,7 +58,7 @@ func (p *Past) Learn(ctx context.Context, s *converge.State, found []datasource.
 		defer tools.TidyAll(ctx, s.Run)
 		s.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, Tools: tools})
 	}
-	known := s.Readings.Evidence.Ledger.Value
+	known := s.Readings.Ledger.OrZero()
 	if s.Copy.Is && !workstation.IsSeparate(s.Cluster) { // it describes the original
 		known = workstation.Ledger{}
 	}
@@ -74,13 +74,13 @@ func (p *Past) Learn(ctx context.Context, s *converge.State, found []datasource.
 		p.addClusters(c.Cluster)
 		p.saw(max(c.Revision, c.Reached))
 	}
-	for _, h := range s.Readings.Evidence.Hosts {
-		p.addClusters(h.Contents.Value.ClusterID)
-		p.saw(max(h.Member.Value.View.Revision, h.History.Value.Revision))
-		for _, m := range h.Contents.Value.Members {
+	for _, h := range s.Readings.Hosts {
+		p.addClusters(h.Contents.OrZero().ClusterID)
+		p.saw(max(h.Member.OrZero().View.Revision, h.History.OrZero().Revision))
+		for _, m := range h.Contents.OrZero().Members {
 			p.addMember(m)
 		}
-		for _, saved := range h.Scheduled.Value {
+		for _, saved := range h.Scheduled.OrZero() {
 			p.saw(saved.Revision)
 		}
 	}

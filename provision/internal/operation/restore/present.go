@@ -85,13 +85,13 @@ func (s *Restore) FindPresent(ctx context.Context) error {
 		s.Report(engine.Note, "examine/source", "", s.Source.describe(s.Saved))
 	}
 	seen := s.evidence(ctx)
-	known := seen.Ledger
+	known := seen.OwnLedger()
 	s.warnOfRemains(seen) // on new hosts, the choice between a copy and a replacement is the only question
 	if err := s.decideCopy(ctx, seen); err != nil {
 		return err
 	}
 	s.replaced.now = mostAdvanced(seen)
-	s.replaced.live = s.replaced.now != nil && slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Member.Serves })
+	s.replaced.live = s.replaced.now != nil && slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Serves() })
 	if s.plan().Inherits {
 		s.replaced.past.Members = slices.DeleteFunc(known.Members, func(m Member) bool { return !slices.Contains(known.Replaced, m.ClusterID) })
 		s.replaced.moves = s.replaced.past.Moves(s.Hosts)
@@ -101,11 +101,11 @@ func (s *Restore) FindPresent(ctx context.Context) error {
 	if s.replaced.now != nil {
 		s.replaced.past.saw(s.replaced.now.Revision)
 	}
-	s.replaced.past.Learn(ctx, s.State, datasource.Found(seen.Observation))
+	s.replaced.past.Learn(ctx, s.State, datasource.Found(seen.Evidence))
 	s.findLast(seen)
 	s.recall(ctx, known)
-	if seen.Original != nil {
-		s.replaced.past.spare(seen.Original.ClusterID)
+	if seen.Original.Present() {
+		s.replaced.past.spare(seen.Original.OrZero().ClusterID)
 		return ctx.Err()
 	}
 	if s.Copy.Is && !workstation.IsSeparate(s.Cluster) { // clones have the record of the original, which goes on
@@ -157,7 +157,7 @@ func (s *Restore) warnOfRemains(seen *collector.Result) {
 		return
 	}
 	at := s.position(seen)
-	for _, other := range diagnosis.Rebuild(seen.Observation, diagnosis.Request{Snapshot: &at}).Losses {
+	for _, other := range diagnosis.Rebuild(seen.Evidence, diagnosis.Request{Snapshot: &at}).Losses {
 		if other.Span.Remains {
 			s.Report(engine.Warning, "examine", "", other.Loss()+"; it has no snapshot, so they cannot be restored from there")
 		}
@@ -171,8 +171,8 @@ func (s *Restore) compare(ctx context.Context, loss *Loss) {
 	}
 	seen := s.evidence(ctx)
 	at := s.position(seen)
-	decision := diagnosis.Rebuild(seen.Observation, diagnosis.Request{Snapshot: &at})
-	for _, gap := range decision.Gaps {
+	decision := diagnosis.Rebuild(seen.Evidence, diagnosis.Request{Snapshot: &at})
+	for _, gap := range decision.Unknowns {
 		s.Report(engine.Warning, "confirm", "", gap)
 	}
 	for _, other := range decision.Losses {
@@ -183,7 +183,7 @@ func (s *Restore) compare(ctx context.Context, loss *Loss) {
 			if now := loss.Current; now != nil && now.ClusterID == other.Holds.Cluster && loss.Extent() != "" {
 				loss.OfCurrent = other.Loss()
 			}
-		case other.Kind == diagnosis.Copy && loss.Newer == nil:
+		case other.Kind == diagnosis.MemberData && loss.Newer == nil:
 			loss.Instead = decision.Command(other).String()
 			loss.Newer = &Newer{Host: other.Name, Revision: other.Holds.Revision, Outvoted: s.replaced.live || len(decision.Best) > 1}
 		default:

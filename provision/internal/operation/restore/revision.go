@@ -138,8 +138,10 @@ func (s *Restore) recall(ctx context.Context, known workstation.Ledger) {
 		return
 	}
 	spans := s.evidence(ctx).Spans()
-	if b := s.evidence(ctx).Backup; b != nil && b.ReadError != "" {
-		s.Report(engine.Warning, "examine", "", fmt.Sprintf("the continuous backup in %s cannot be read (%s), so it is unknown which revisions it has", s.Cluster.Backup.To, b.ReadError))
+	if err := s.evidence(ctx).Store.Err(); err != nil {
+		s.Report(engine.Warning, "examine", "", fmt.Sprintf(
+			"the continuous backup in %s cannot be read (%v), so it is unknown which revisions it has",
+			s.Cluster.Backup.To, err))
 	}
 	for _, span := range spans {
 		s.replaced.past.saw(span.Revision)

@@ -89,16 +89,16 @@ func (s *Restore) presentHost(ctx context.Context) string {
 		return ""
 	}
 	seen := s.evidence(ctx)
-	usesOtherDir := slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Settings.DataDir != "" })
+	usesOtherDir := slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.OtherDataDir() != "" })
 	if usesOtherDir || len(seen.Findings.With(diagnosis.RestoredByHand)) > 0 {
 		return ""
 	}
-	for _, c := range diagnosis.Rebuild(seen.Observation, diagnosis.Request{}).Copies {
+	for _, c := range diagnosis.Rebuild(seen.Evidence, diagnosis.Request{}).Copies {
 		h := s.Hosts[slices.IndexFunc(s.Hosts, func(h *engine.Host) bool { return h.Name == c.Name })]
 		isPresent := s.hasHistory(h) && !c.InMemory && c.Serves == s.replaced.live
 		knowsRevision := max(c.Holds.Revision, c.Data.Revision) > 0
 		if isPresent && knowsRevision &&
-			datasource.CanSaveLater(ctx, s.Sources(), h, seen.Of(h.Name).Member.Value.View.DBSize, Room(s.Contents.Size)) {
+			datasource.CanSaveLater(ctx, s.Sources(), h, seen.Of(h.Name).Member.OrZero().View.DBSize, Room(s.Contents.Size)) {
 			return c.Name
 		}
 	}
@@ -211,8 +211,8 @@ func (s *Restore) judgeWayBack(ctx context.Context) (mayFail bool, risk error) {
 		return false, nil
 	}
 	var size int64
-	for _, h := range s.evidence(ctx).Evidence.Hosts {
-		size = max(size, h.Member.Value.View.DBSize)
+	for _, h := range s.evidence(ctx).Hosts {
+		size = max(size, h.Member.OrZero().View.DBSize)
 	}
 	if s.Cluster.Backup.EncryptTo() != "" { // it is checked before it is encrypted
 		size *= 2
@@ -221,7 +221,7 @@ func (s *Restore) judgeWayBack(ctx context.Context) (mayFail bool, risk error) {
 		return true, converge.Risk(diagnosis.OnlyCopy, "the workstation has no room for a snapshot: "+err.Error())
 	}
 	// Without a leader only the disks can be read, and a member whose files were deleted loses its data when it stops.
-	copies := diagnosis.Rebuild(s.evidence(ctx).Observation, diagnosis.Request{}).Copies
+	copies := diagnosis.Rebuild(s.evidence(ctx).Evidence, diagnosis.Request{}).Copies
 	if !s.replaced.live && !slices.ContainsFunc(copies, func(c diagnosis.Source) bool { return !c.InMemory }) {
 		return true, converge.Risk(diagnosis.OnlyCopy, "no host has data that can be read")
 	}
@@ -270,7 +270,7 @@ func (s *Restore) saveStopped(ctx context.Context, dir string) error {
 		s.replaced.evidence = nil
 	}
 	err := errors.New("no host has data that can be read")
-	for _, c := range diagnosis.Rebuild(s.evidence(ctx).Observation, diagnosis.Request{}).Copies {
+	for _, c := range diagnosis.Rebuild(s.evidence(ctx).Evidence, diagnosis.Request{}).Copies {
 		var contents snapshot.Contents
 		if s.Before, contents, err = s.tools().Keep(ctx, s.Sources(), c.Name, dir); err == nil {
 			s.replaced.past.saw(contents.Revision)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/pki"
+	"muster/provision/base/reading"
 	"muster/provision/hint"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
@@ -64,12 +65,9 @@ func (r *Rotation) restoreTrust(ctx context.Context) error {
 
 // permitDistrust stops before a phase that would lock out the clients whose files muster has exported.
 func (r *Rotation) permitDistrust(ctx context.Context, otherCAs []string) error {
-	seen := diagnosis.Observation{Now: time.Now()}
+	seen := diagnosis.Evidence{Now: time.Now()}
 	if !r.CA.Expired { // else they are locked out already
-		var err error
-		if seen.Workstation.Copies, err = r.PKI.Copies(seen.Now); err != nil {
-			seen.Gaps = []diagnosis.Gap{{Where: diagnosis.Cluster, Topic: diagnosis.Copies, Error: err.Error()}}
-		}
+		seen.Exports = reading.Of(r.PKI.Copies(seen.Now))
 	}
 	return r.Permit(ctx, diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Distrust, Vouched: r.Prepared, OtherCAs: otherCAs}, seen))
 }

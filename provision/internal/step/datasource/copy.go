@@ -41,10 +41,10 @@ func CopyOf(host string, d report.Data) Copy {
 }
 
 // Found returns the copies that were read, also the damaged ones.
-func Found(seen diagnosis.Observation) (found []Copy) {
+func Found(seen diagnosis.Evidence) (found []Copy) {
 	for _, h := range seen.Hosts {
-		if h.Data != nil {
-			found = append(found, CopyOf(h.Name, *h.Data))
+		if data := h.Inspected(); data != nil {
+			found = append(found, CopyOf(h.Name, *data))
 		}
 	}
 	return found

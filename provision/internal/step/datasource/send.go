@@ -57,11 +57,11 @@ func send(ctx context.Context, s *Run, h *engine.Host) error {
 	// The first run may be one that began under the former unit.
 	for runs := 0; ; runs++ {
 		read := collector.ReadSent(ctx, s.Cluster, collector.TargetHost(h), runs == 0)
-		sent := read.Value
-		if runs == 0 && read.State == collector.Present {
+		sent := read.OrZero()
+		if runs == 0 && read.Present() {
 			before = sent
 		}
-		switch isNew := read.State == collector.Present && !sent.Tried.Equal(before.Tried); {
+		switch isNew := read.Present() && !sent.Tried.Equal(before.Tried); {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case isNew && sent.Error != "":
@@ -72,10 +72,10 @@ func send(ctx context.Context, s *Run, h *engine.Host) error {
 				h.Changed("sent a snapshot to " + sent.To)
 			}
 			return nil
-		case runs == 0 && read.State == collector.Present && sent.Error+sent.Unlisted == "" && isRecent(s, h, sent):
+		case runs == 0 && read.Present() && sent.Error+sent.Unlisted == "" && isRecent(s, h, sent):
 			return nil
 		case runs > 1:
-			cause := cmp.Or(read.Error, "the service has left no result")
+			cause := cmp.Or(read.Reason(), "the service has left no result")
 			return hint.Add(fmt.Errorf("its snapshot was not sent to %s: %s", s.Cluster.Backup.To, cause), readLog)
 		}
 		run := remote.Command{Label: "save and send a snapshot", Script: snapshotScript, Args: []string{service, h.Want.Paths.SendService}}
@@ -88,6 +88,6 @@ func send(ctx context.Context, s *Run, h *engine.Host) error {
 // isRecent reports whether status would accept the result of a host.
 func isRecent(s *Run, h *engine.Host, sent report.Sent) bool {
 	view := s.Roster.Views[h.Name]
-	newest, _ := collector.SentOf(sent, fmt.Sprintf("%x", view.ClusterID), view.Revision)
+	newest, _ := diagnosis.SentOf(sent, fmt.Sprintf("%x", view.ClusterID), view.Revision)
 	return !diagnosis.IsLate(newest, time.Now(), calendar.MaxGap(s.Cluster.Backup.Schedule))
 }

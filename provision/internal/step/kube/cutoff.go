@@ -36,7 +36,7 @@ func (p Plane) CheckRemoval(ctx context.Context, r Removal) error {
 	h := p.removal(r)
 	h.amend = func(c *caller, s *diagnosis.KubeServer) { s.Follows = c.isPlanned(r.Changes) }
 	s, err := p.judge(ctx, h)
-	if err == nil || slices.ContainsFunc(s.callers, func(c caller) bool { return c.health != collector.Present }) {
+	if err == nil || slices.ContainsFunc(s.callers, func(c caller) bool { return !c.health.Present() }) {
 		return ctx.Err() // BeforeRemoval waits for a kube-apiserver that is not ready, and decides then
 	}
 	return engine.Local(err)

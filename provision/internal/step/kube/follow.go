@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"muster/provision/internal/collector"
-	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/inventory"
 	"muster/provision/plan"
@@ -26,7 +25,7 @@ type caller struct {
 	component
 	stores collector.Stores
 	// health is set by survey.
-	health diagnosis.State
+	health collector.Reading[bool]
 	// due reports that it needs its new lists before a member gets a new address.
 	due bool
 }

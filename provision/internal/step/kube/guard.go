@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"muster/provision/base/clock"
-	"muster/provision/hint"
+	"muster/provision/base/reading"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
@@ -69,8 +69,8 @@ func (p Plane) survey(ctx context.Context, h harm) survey {
 	for i, m := range machines {
 		s.Machines[i].Retires = p.retires(m)
 		for j, d := range found[i] {
-			server := &s.Machines[i].Servers.Value[j]
-			c := caller{component: component{Component: d.Component, host: m, open: server.Health.Value}, stores: d.Stores, health: server.Health.State}
+			server := &s.Machines[i].Servers.OrZero()[j]
+			c := caller{component: component{Component: d.Component, host: m, open: server.Health.OrZero()}, stores: d.Stores, health: server.Health}
 			if h.amend != nil {
 				h.amend(&c, server)
 			}
@@ -79,7 +79,7 @@ func (p Plane) survey(ctx context.Context, h harm) survey {
 	}
 	for _, e := range p.LeftOut {
 		if !slices.Contains(engine.Names(machines), e.Host) {
-			unread := collector.Reading[[]diagnosis.KubeServer]{State: collector.Failed, Error: e.Err.Error(), Hint: hint.Of(e.Err)}
+			unread := reading.Without[[]diagnosis.KubeServer](e.Err)
 			s.Machines = append(s.Machines, diagnosis.KubeMachine{Name: e.Host, Servers: unread})
 		}
 	}
@@ -89,10 +89,10 @@ func (p Plane) survey(ctx context.Context, h harm) survey {
 // judge reads the kube-apiservers, and asks for the permission.
 func (p Plane) judge(ctx context.Context, h harm) (survey, error) {
 	s := p.survey(ctx, h)
-	refusal := diagnosis.Allow(h.Operation, diagnosis.Observation{Dependents: s.Dependents})
+	refusal := diagnosis.Allow(h.Operation, diagnosis.Evidence{Dependents: s.Dependents})
 	if query, undecided := s.leaseQuery(); refusal != nil || undecided { // the keys show which kube-apiservers use the cluster
 		s.Store = p.ReadStore(ctx, query)
-		refusal = diagnosis.Allow(h.Operation, diagnosis.Observation{Dependents: s.Dependents})
+		refusal = diagnosis.Allow(h.Operation, diagnosis.Evidence{Dependents: s.Dependents})
 	}
 	p.Run.Log.Debug("read the kube-apiservers", "operation", h.Operation, "dependents", s.Dependents, "refusal", refusal)
 	p.addHostKey(refusal)
@@ -105,9 +105,9 @@ func (s survey) leaseQuery() (q collector.LeaseQuery, undecided bool) {
 		q.Prefix = cmp.Or(q.Prefix, c.Flag("etcd-prefix"))
 	}
 	for _, m := range s.Machines {
-		for _, server := range m.Servers.Value {
+		for _, server := range m.Servers.OrZero() {
 			undecided = undecided || server.Undecided()
-			if server.Health.State == collector.Failed {
+			if server.Health.Failed() {
 				q.Doubted = append(q.Doubted, server.Lease)
 			}
 		}
@@ -158,10 +158,10 @@ func (p Plane) guard(ctx context.Context, h harm) (survey, error) {
 
 // timeToRecover is how long it is worth waiting for a kube-apiserver.
 func (p Plane) timeToRecover(c caller) time.Duration {
-	switch c.health {
-	case collector.Failed:
+	switch {
+	case c.health.Failed():
 		return p.Patience
-	case collector.Absent:
+	case c.health.Absent():
 		return min(reconnectTime, p.Patience)
 	}
 	return 0
@@ -172,7 +172,7 @@ func (h harm) patience(s survey) time.Duration {
 	switch {
 	case h.Action != diagnosis.Interrupt || h.Machine != "":
 		return math.MaxInt64
-	case slices.ContainsFunc(s.callers, func(c caller) bool { return c.health == collector.Present }):
+	case slices.ContainsFunc(s.callers, func(c caller) bool { return c.health.Present() }):
 		return reconnectTime
 	}
 	return briefFailure

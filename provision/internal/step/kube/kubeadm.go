@@ -28,7 +28,7 @@ type Kubeadm struct {
 
 // KubeadmOf returns the configuration for the cluster of a run. The facts of the hosts must be known.
 func KubeadmOf(r *engine.Run) Kubeadm {
-	known := collector.ReadLedger(r.Cluster).Value
+	known := collector.ReadLedger(r.Cluster).OrZero()
 	former := known.ClientURLs()
 	arguments := followInArguments(r.Cluster, former...)
 	if len(r.Cluster.Resources()) > 0 { // the field etcd describes the main cluster

@@ -62,7 +62,7 @@ func (p Plane) rewrite(ctx context.Context, c caller) error {
 func (c component) reachesAny(ctx context.Context, urls []string) bool {
 	return slices.ContainsFunc(urls, func(url string) bool {
 		s := collector.Store{URL: url}
-		return s.Try(ctx, c.host.Remote).State == collector.Present && !s.Misnamed(ctx, c.host.Remote)
+		return s.Try(ctx, c.host.Remote).Present() && !s.Misnamed(ctx, c.host.Remote)
 	})
 }
 

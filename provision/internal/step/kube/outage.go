@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 
-	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/desired"
@@ -61,7 +60,7 @@ func (p Plane) BeforeOutage(ctx context.Context, o Outage) (Working, error) {
 	}
 	w := Working{plane: p}
 	for _, c := range s.callers {
-		if c.health != collector.Absent {
+		if !c.health.Absent() {
 			w.servers = append(w.servers, c.component)
 		}
 	}
@@ -87,7 +86,7 @@ func (p Plane) Unserved(ctx context.Context) []string {
 	names := engine.Names(Machines(p.Run))
 	servers, _, _ := p.read(ctx, Machines(p.Run)) // a machine that cannot be read stays in the list
 	for _, c := range servers {
-		if c.Health(ctx, c.host.Remote).State == collector.Present {
+		if c.Health(ctx, c.host.Remote).Present() {
 			names = slices.DeleteFunc(names, func(name string) bool { return name == c.host.Name })
 		}
 	}

@@ -104,7 +104,7 @@ func (p Plane) restartWithMembers(ctx context.Context, o *Outcome, c component) 
 	}
 	lost := slices.IndexFunc(stores.Lists, func(l collector.StoreList) bool {
 		return l.IsFor(p.Run.Cluster) && len(l.Have) > 0 && !slices.ContainsFunc(l.Have, func(s collector.Store) bool {
-			return s.Role == collector.StayingMember || (s.Role == collector.OtherStore && s.Try(ctx, c.host.Remote).State == collector.Present)
+			return s.Role == collector.StayingMember || (s.Role == collector.OtherStore && s.Try(ctx, c.host.Remote).Present())
 		})
 	})
 	if lost >= 0 && !stores.Lists[lost].Outdated() {

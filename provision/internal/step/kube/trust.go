@@ -101,5 +101,5 @@ func (p Plane) MayDeleteFiles(ctx context.Context, a *engine.Host, former bool) 
 		Copy: p.Owner.IsCopy, Former: former, Ledger: collector.Remembered(p.Run.Cluster),
 		Machines: []diagnosis.KubeMachine{p.step(p.Run.Cluster.Hosts, nil).ReadUsers(ctx, a.Remote, a.Name)},
 	}
-	return diagnosis.Allow(diagnosis.Operation{Action: diagnosis.DeleteFiles}, diagnosis.Observation{Dependents: seen})
+	return diagnosis.Allow(diagnosis.Operation{Action: diagnosis.DeleteFiles}, diagnosis.Evidence{Dependents: seen})
 }

@@ -55,7 +55,7 @@ func (p Plane) WorkingOn(ctx context.Context, h *engine.Host) Working {
 }
 
 func ready(ctx context.Context, servers []component) []component {
-	return slices.DeleteFunc(servers, func(c component) bool { return !c.Health(ctx, c.host.Remote).Value })
+	return slices.DeleteFunc(servers, func(c component) bool { return !c.Health(ctx, c.host.Remote).OrZero() })
 }
 
 func (w *Working) notePods(ctx context.Context, h *engine.Host) {
@@ -205,10 +205,10 @@ func (p Plane) down(ctx context.Context, machines []*engine.Host) (causes []stri
 	}
 	for _, c := range servers {
 		health := c.Health(ctx, c.host.Remote)
-		if health.State != collector.Absent {
+		if !health.Absent() {
 			return nil
 		}
-		causes = append(causes, c.host.Name+": "+health.Error)
+		causes = append(causes, c.host.Name+": "+health.Reason())
 	}
 	if len(servers) == 0 {
 		return []string{"none has a process"}

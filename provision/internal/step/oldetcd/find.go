@@ -42,8 +42,8 @@ func Find(ctx context.Context, h *engine.Host) (*Installation, error) {
 	}
 	var controlled, others []*Installation
 	record := h.Facts.Adoption
-	for _, p := range running.Value.Etcds {
-		switch e, err := ofProcess(ctx, h, p, running.Value); {
+	for _, p := range running.OrZero().Etcds {
+		switch e, err := ofProcess(ctx, h, p, running.OrZero()); {
 		case err != nil:
 			return nil, err
 		case e == nil, record.Installer != "" && e.Source != cmp.Or(record.Unit, record.Manifest):
@@ -54,7 +54,7 @@ func Find(ctx context.Context, h *engine.Host) (*Installation, error) {
 		}
 	}
 	port := h.Server.ClientPort
-	manifest := running.Value.Pods[ManifestPath]
+	manifest := running.OrZero().Pods[ManifestPath]
 	// The files of a stopped member mean nothing once muster has taken over on this host.
 	taken := record.Installer != "" || manifest != nil && manifest.IsMusters()
 	if slices.ContainsFunc(controlled, func(e *Installation) bool { return taken || e.ClientPort() == port }) {

@@ -7,20 +7,20 @@ import (
 
 func TestInitialCorruptionCheckBlamesNoHealthyMember(t *testing.T) {
 	refused := func(name string, peers ...string) accident {
-		return on(name, func(h *Host) {
+		return on(name, func(h *machine) {
 			h.Running, h.Stop = false, ""
-			h.Member = Member{Problem: "connection refused"}
-			h.Run = Run{End: "ended with exit code 1", Quote: Quote{Line: "found data inconsistency with peers"}}
+			hasNoProcess(h)
+			h.log.Run = Run{End: "ended with exit code 1", Quote: Quote{Line: "found data inconsistency with peers"}}
 			for _, peer := range peers {
-				h.Run.DiffersFrom = append(h.Run.DiffersFrom, strings.Replace(h.PeerURL, "//"+name, "//"+peer, 1))
+				h.log.Run.DiffersFrom = append(h.log.Run.DiffersFrom, strings.Replace(h.PeerURL, "//"+name, "//"+peer, 1))
 			}
 		})
 	}
-	hash := func(name, hash string) accident { return on(name, func(h *Host) { h.Member.Hash = hash }) }
-	alone := on("c", func(h *Host) { h.Member = Member{Problem: "no leader", Leaderless: true} })
-	stopped := on("c", func(h *Host) {
+	hash := func(name, hash string) accident { return on(name, func(h *machine) { hashes(hash)(h) }) }
+	alone := on("c", waits)
+	stopped := on("c", func(h *machine) {
 		h.Started, h.Running, h.Stop = false, false, ""
-		h.Member = Member{Problem: "connection refused"}
+		hasNoProcess(h)
 	})
 	for name, c := range map[string]struct {
 		accidents   []accident
@@ -36,7 +36,7 @@ func TestInitialCorruptionCheckBlamesNoHealthyMember(t *testing.T) {
 	} {
 		var accidents []accident
 		for _, host := range []string{"a", "b", "c"} {
-			accidents = append(accidents, on(host, func(h *Host) { h.Stop = "stop" }))
+			accidents = append(accidents, on(host, func(h *machine) { h.Stop = "stop" }))
 		}
 		found := Of(after(3, append(accidents, c.accidents...)...))
 		f, _ := found.First()

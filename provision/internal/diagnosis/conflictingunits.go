@@ -6,8 +6,8 @@ import (
 	"muster/templates/shellword"
 )
 
-// Rival is an enabled unit whose etcd has a port of the member.
-type Rival struct{ Unit, Port string }
+// ConflictingUnit is an enabled unit whose etcd has a port of the member.
+type ConflictingUnit struct{ Unit, Port string }
 
 // DisableUnit returns the command that stops a unit, and keeps it from starting at boot.
 func DisableUnit(host, unit string) Command {
@@ -15,7 +15,7 @@ func DisableUnit(host, unit string) Command {
 }
 
 // Finding returns the warning about a rival on a host.
-func (r Rival) Finding(host string) Finding {
+func (r ConflictingUnit) Finding(host string) Finding {
 	next := DisableUnit(host, r.Unit)
 	return Finding{
 		Where: host, Code: PortTaken, Warning: true, Next: next, Remedy: next.run(),
@@ -23,11 +23,12 @@ func (r Rival) Finding(host string) Finding {
 	}
 }
 
-// rivals warns while the member still has its ports.
-func (d *diagnosis) rivals() {
-	for _, h := range d.only(func(h host) bool { return h.Installed && !h.OtherEtcd && !d.explained(h) }) {
-		for _, r := range h.Rivals {
-			d.add(r.Finding(h.Name))
+// conflictingUnits warns while the member still has its ports.
+func conflictingUnits(c *cluster) (found Findings) {
+	for _, h := range only(c.examined, func(h examinedHost) bool { return h.Installed && !h.OtherEtcd }) {
+		for _, r := range h.ConflictingUnits {
+			found = append(found, r.Finding(h.Name))
 		}
 	}
+	return found
 }
