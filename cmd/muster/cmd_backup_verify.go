@@ -141,5 +141,5 @@ func printVerification(w io.Writer, v *backups.Verification) {
 	if v.LateUnknown != "" {
 		fmt.Fprintf(w, "warning: it is not known whether the backup is late: %s\n", v.LateUnknown)
 	}
-	printFindings(w, "%s\n  fix: %s\n", v.Findings, severity)
+	printFindings(w, "%s\n  fix: %s\n", v.Findings)
 }

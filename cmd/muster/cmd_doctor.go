@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,7 +19,7 @@ import (
 )
 
 // errFindings makes doctor exit with 1, after the problems were printed.
-var errFindings = errors.New("doctor found problems")
+var errFindings = errors.New("doctor found")
 
 func newDoctorCommand(a *app) *cobra.Command {
 	var flags operationFlags
@@ -43,7 +44,7 @@ reports:
 
 It changes nothing. For its measurements it copies musterctl to a temporary
 directory on hosts that do not have it, and removes it afterwards. The exit code
-is 1 if there is a problem.`,
+is 1 if there is a problem, or a warning about the present state of the cluster.`,
 		Args: noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.runRoutine(cmd.Context(), routine{flags: flags, run: func(ctx context.Context, a *app, c *inventory.Cluster) error {
@@ -75,26 +76,34 @@ func (a *app) doctor(ctx context.Context, cluster *inventory.Cluster, flags oper
 	}); err != nil {
 		return err
 	}
-	if n := len(checkup.Findings); n > 0 {
-		return a.withFirstFix(fmt.Errorf("%w: %d", errFindings, n), checkup.Findings)
+	if len(checkup.Findings) > 0 {
+		return a.withFirstFix(fmt.Errorf("%w %s", errFindings, countCauses(checkup, "")), checkup.Findings)
 	}
 	return nil
 }
 
 // printBriefCheckup is for a terminal.
 func printBriefCheckup(w io.Writer, cluster string, c *provision.Checkup) {
-	verdict := "no problems found"
-	if len(c.Findings) > 0 {
-		verdict = count(len(c.Findings), "problem") + " found"
-	}
-	if len(c.Warnings) > 0 {
-		verdict += ", " + count(len(c.Warnings), "warning")
-	}
-	fmt.Fprintf(w, "%s: %s\n\n", cluster, verdict)
-	printFindings(w, checkupFinding, c.Findings, func(provision.Finding) string { return "problem" })
-	printFindings(w, checkupFinding, c.Warnings, severity)
+	fmt.Fprintf(w, "%s: %s\n\n", cluster, countCauses(c, " found"))
+	printFindings(w, checkupFinding, slices.Concat(c.Findings, c.Warnings))
 	printAside(w, c.Aside)
 	fmt.Fprintln(w, "-o wide shows the hosts, the measurements and the events of the last day")
+}
+
+// countCauses counts as printFindings prints: a cause that several hosts have is one.
+func countCauses(c *provision.Checkup, verb string) string {
+	counted := map[bool]int{}
+	for _, same := range sameCauses(slices.Concat(c.Findings, c.Warnings)) {
+		counted[same[0].Warning]++
+	}
+	text := "no problems" + verb
+	if counted[false] > 0 {
+		text = count(counted[false], "problem") + verb
+	}
+	if counted[true] > 0 {
+		text += ", " + count(counted[true], "warning")
+	}
+	return text
 }
 
 const checkupFinding = "%s\n  fix: %s\n\n" // a table would wrap the commands
@@ -131,12 +140,10 @@ func printCheckup(w io.Writer, c *provision.Checkup) {
 	fmt.Fprintf(w, "\ntimeouts: heartbeat %d ms, election %d ms; %s\n\n", t.Heartbeat, t.Election, proposal)
 	printEvents(w, c.Events)
 	printAside(w, c.Aside)
-	printFindings(w, checkupFinding, c.Warnings, severity)
+	printFindings(w, checkupFinding, slices.Concat(c.Warnings, c.Findings))
 	if len(c.Findings) == 0 {
 		fmt.Fprintln(w, "no problems found")
-		return
 	}
-	printFindings(w, checkupFinding, c.Findings, func(provision.Finding) string { return "problem" })
 }
 
 // printWays prints one line for the hosts that are reached in the same way.

@@ -28,16 +28,23 @@ func (a *app) withFirstFix(err error, found []provision.Finding) error {
 // causeWidth is three lines of a terminal.
 const causeWidth = 3 * 80
 
+// sameCauses returns the findings together that differ only by their host.
+func sameCauses(found []provision.Finding) [][]provision.Finding {
+	return groups(found, func(f provision.Finding) [3]string {
+		return [3]string{severity(f), sharedCause(f), withoutHost(f, f.Remedy)}
+	})
+}
+
+func sharedCause(f provision.Finding) string { return withoutHost(f, cmp.Or(f.Cause, f.What)) }
+
 // printFindings prints each cause once, with all hosts that have it and the fix for the first one.
-func printFindings(w io.Writer, format string, found []provision.Finding, kind func(provision.Finding) string) {
-	what := func(f provision.Finding) string { return withoutHost(f, cmp.Or(f.Cause, f.What)) }
-	key := func(f provision.Finding) [3]string { return [3]string{kind(f), what(f), withoutHost(f, f.Remedy)} }
-	for _, same := range groups(found, key) {
-		first, text := same[0], strings.ReplaceAll(what(same[0]), hostMark, joined(same, hostOf))
+func printFindings(w io.Writer, format string, found []provision.Finding) {
+	for _, same := range sameCauses(found) {
+		first, text := same[0], strings.ReplaceAll(sharedCause(same[0]), hostMark, joined(same, hostOf))
 		if first.Server != "" {
 			text = "no SSH connection to " + joined(same, func(f provision.Finding) string { return f.Server }) + ": " + text
 		}
-		text = kind(first) + ": " + joined(same, func(f provision.Finding) string { return f.Where }) + ": " + text
+		text = severity(first) + ": " + joined(same, func(f provision.Finding) string { return f.Where }) + ": " + text
 		if first.Command != "recover" && first.Command != "restore" { // their doubts decide about lost writes
 			text = shortened(text)
 		}
@@ -108,7 +115,7 @@ func severity(f provision.Finding) string {
 
 // printProblems prints the causes with their fixes, or without a diagnosis what the members say.
 func printProblems(w io.Writer, s provision.Status) {
-	printFindings(w, "\n%s\n  fix: %s\n", s.Findings, severity)
+	printFindings(w, "\n%s\n  fix: %s\n", s.Findings)
 	if slices.ContainsFunc(s.Findings, func(f provision.Finding) bool { return !f.Warning }) {
 		return
 	}

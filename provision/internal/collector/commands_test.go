@@ -35,17 +35,14 @@ func statusOf(r *Result) string {
 }
 
 func doctorOf(r *Result) string {
-	var problems, warnings []diagnosis.Code
-	for _, f := range r.Findings {
-		switch {
-		case f.Code.Has(diagnosis.NotForDoctor):
-		case f.Warning && f.Code.Has(diagnosis.Ignorable|diagnosis.PassesDoctor):
-			warnings = append(warnings, f.Code)
-		default:
-			problems = append(problems, f.Code)
+	codes := func(found diagnosis.Findings) (all []diagnosis.Code) {
+		for _, f := range found {
+			all = append(all, f.Code)
 		}
+		return all
 	}
-	return fmt.Sprintf("  doctor: problems %v, warnings %v\n", problems, warnings)
+	failing, passing := r.Findings.ForDoctor()
+	return fmt.Sprintf("  doctor: problems %v, warnings %v\n", codes(failing), codes(passing))
 }
 
 func planOf(r *Result) (text string) {

@@ -83,17 +83,9 @@ func (c *reader) factsOf(h *Host, owner Owner, unfinished phase.State) (to diagn
 	}
 	to.ReadOnlyRoot = f.Restrictions.Config.ReadOnly
 	to.NewDataDir, to.Joined, to.Restarts = h.NewDataDir, f.Record.Joined, f.Unit.Restarts
-	for name, file := range f.Files {
-		switch path.Base(name) {
-		case "ca.crt":
-			to.CAExpires = lastEnd([]byte(file.Text))
-		case "server.crt", "peer.crt", "healthcheck-client.crt":
-			if cert := certificateIn(name, []byte(file.Text)); !cert.End.IsZero() && (to.CertificatesExpire.IsZero() || cert.End.Before(to.CertificatesExpire)) {
-				to.CertificatesBegin, to.CertificatesExpire = cert.Begin, cert.End
-			}
-		}
-	}
-
+	first := FirstToExpire(f)
+	to.CertificatesBegin, to.CertificatesExpire = first.Begin, first.End
+	to.CAExpires = lastEnd([]byte(f.Files[path.Join(desired.PKIDir(c.cluster), "ca.crt")].Text))
 	to.HasData, to.MemberFile = f.Data == actual.DataFilled || f.Data == actual.DataLink, f.MemberFile
 	to.MissingMount, to.Free, to.DiskBytes = f.MissingMount, f.Free["data"], f.DataDiskBytes
 	c.noteUnfinished(h, unfinished, &to)

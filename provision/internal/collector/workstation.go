@@ -167,3 +167,16 @@ func signs(bundle []byte, client *tls.Config) bool {
 	}
 	return false
 }
+
+// FirstToExpire returns the certificate of the member of a host that expires first; zero if it has none.
+func FirstToExpire(f actual.Facts) (first diagnosis.Certificate) {
+	for name, file := range f.Files {
+		if !slices.Contains([]string{"server.crt", "peer.crt", "healthcheck-client.crt"}, path.Base(name)) {
+			continue
+		}
+		if cert := certificateIn(name, []byte(file.Text)); !cert.End.IsZero() && (first.End.IsZero() || cert.End.Before(first.End)) {
+			first = cert
+		}
+	}
+	return first
+}

@@ -24,7 +24,7 @@ func quorumFirst(c *cluster, shown []result) []result {
 			starts = append(starts, r)
 		case r.Code == HostUnreachable:
 			away = append(away, r)
-		case r.Warning || r.rule.stage == always:
+		case r.Warning || r.rule.stage == anyCluster:
 			rest = append(rest, r)
 		default: // another problem may keep the cluster down
 			return shown
@@ -126,6 +126,5 @@ func unmet(c *cluster, all Findings, f Finding) string {
 // isRefused reports a host that an operation cannot connect to, or that fails its checks.
 func isRefused(all Findings, h host) bool {
 	unfit := h.Facts.Is(func(f Facts) bool { return len(f.Unfit) > 0 })
-	skipsChecks := all.has(NotInstalled, Interrupted, RestoredByHand) // these hide the checks of apply
-	return h.IsUnreachable() || unfit && !skipsChecks || all.refuse(h.Name)
+	return h.IsUnreachable() || unfit && all.ShowFitness() || all.refuse(h.Name)
 }

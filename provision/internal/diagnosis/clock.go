@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 )
 
@@ -59,22 +60,49 @@ func clocks(c *cluster) (found Findings) {
 	for _, h := range c.examined {
 		all = append(all, h.Clock)
 	}
-	for _, h := range only(c.examined, func(h examinedHost) bool { return h.Clock.differs() }) {
-		direction := "ahead of"
-		if h.Clock.Offset < 0 {
-			direction = "behind"
-		}
-		difference := fmt.Sprintf("%v %s the workstation's clock", h.Clock.Offset.Abs().Round(time.Second), direction)
-		f := Finding{
-			Where: h.Name, Code: ClockDiffers, Warning: true, Refuses: h.Clock.Refused(all), Needs: Clock, Next: status,
-			What: "the clock is " + difference, Remedy: "set the clock that is wrong (timedatectl set-ntp true)",
-		}
-		if len(all) > 1 && Agree(all) {
-			f.Where, f.What, f.Remedy = Cluster, "the hosts agree on the time, and are "+difference, "set the workstation's clock, unless all hosts are wrong"
+	for _, h := range c.examined {
+		f, isWrong := WrongClock(h.Name, h.Facts, all, c.Now)
+		// Connections from before the fault keep a member in the cluster.
+		f.Warning = f.Next == status || h.Serves()
+		if isWrong && (f.Where != Cluster || !slices.ContainsFunc(found, func(g Finding) bool { return g.Where == Cluster })) {
 			found = append(found, f)
-			return found
 		}
-		found = append(found, f)
 	}
 	return found
+}
+
+// WrongClock judges the clock of a host beside those of all hosts. It needs only the clock and the dates of the certificates.
+func WrongClock(name string, own Facts, all []HostClock, now time.Time) (_ Finding, isWrong bool) {
+	difference := own.Clock.String()
+	f := Finding{Where: name, Code: ClockDiffers, Warning: true, Refuses: own.Clock.Refused(all), Needs: Clock, Next: status}
+	isValidAt := func(t time.Time) bool { return !t.Before(own.CertificatesBegin) && !t.After(own.CertificatesExpire) }
+	switch there := now.Add(own.Clock.Offset); {
+	case !own.Clock.differs():
+		return f, false
+	case isValidAt(now) && !isValidAt(there):
+		// Boards without a clock battery all boot with the date of their image, so their agreement proves nothing.
+		// The shell takes the time when the command is pasted.
+		f.Next = onHost(name, `date -u -s "@$(date +%s)"`)
+		f.What = fmt.Sprintf("the clock is %s: it shows %s, and the certificates of the members are valid only from %s to %s",
+			difference, there.UTC().Format(time.DateOnly),
+			own.CertificatesBegin.Format(time.DateOnly), own.CertificatesExpire.Format(time.DateOnly))
+		f.Remedy = f.Next.run() + " to set it; then let NTP keep it right (timedatectl set-ntp true)"
+	case len(all) > 1 && Agree(all):
+		f.Where, f.What = Cluster, "the hosts agree on the time, and are "+difference
+		f.Remedy = "set the workstation's clock, unless all hosts are wrong"
+	default:
+		f.What, f.Remedy = "the clock is "+difference, "set the clock that is wrong (timedatectl set-ntp true)"
+	}
+	return f, true
+}
+
+func (c HostClock) String() string {
+	direction, unit := "ahead of", time.Second
+	if c.Offset < 0 {
+		direction = "behind"
+	}
+	if c.Offset.Abs() < 2*clockLimit { // "1s" would seem to be within the limit
+		unit = 100 * time.Millisecond
+	}
+	return fmt.Sprintf("%v %s the workstation's clock", c.Offset.Abs().Round(unit), direction)
 }

@@ -211,3 +211,14 @@ func settingsDrift(c *cluster) (found Findings) {
 	}
 	return found
 }
+
+// SlowFsync judges a measurement of the disk of a directory. figure says which time of the measurement took is, if not the mean.
+func SlowFsync(name, dir string, took time.Duration, figure string) (_ Finding, isSlow bool) {
+	const unit = 100 * time.Microsecond
+	shown := (took + unit - 1).Truncate(unit) // up, so that it does not read "10ms, more than 10ms"
+	return Finding{
+		Where: name, Code: SlowDisk, Warning: true, Needs: Disk,
+		What:   fmt.Sprintf("fsync on the disk of %s takes %v%s, more than %v", dir, shown, figure, SyncTarget),
+		Remedy: "remove other load from this disk, or put the data on a dedicated SSD (server.dataDir); every write waits for fsync",
+	}, took > SyncTarget
+}

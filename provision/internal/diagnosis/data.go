@@ -201,10 +201,15 @@ func lostMembers(c *cluster) (found Findings) {
 
 func unmountedDisks(c *cluster) (found Findings) {
 	for _, h := range only(c.examined, func(h examinedHost) bool { return h.MissingMount != "" && !h.Serves() }) {
-		found = append(found, h.withDependencyError(Finding{
-			Where: h.Name, Code: DiskUnmounted, Needs: Disk, Next: status,
-			What: fmt.Sprintf("the disk of %s is not mounted at %s", h.DataDir, h.MissingMount), Remedy: "mount it, or a new disk if it is lost",
-		}))
+		found = append(found, h.withDependencyError(UnmountedDisk(h.Name, h.DataDir, h.MissingMount)))
 	}
 	return found
+}
+
+// UnmountedDisk returns the finding about a data directory whose disk is missing.
+func UnmountedDisk(name, dir, mountPoint string) Finding {
+	return Finding{
+		Where: name, Code: DiskUnmounted, Needs: Disk, Next: status,
+		What: fmt.Sprintf("the disk of %s is not mounted at %s", dir, mountPoint), Remedy: "mount it, or a new disk if it is lost",
+	}
 }

@@ -91,11 +91,7 @@ func unclaimedData(c *cluster) (found Findings) {
 	for _, h := range only(c.examined, func(h examinedHost) bool {
 		return h.HasData && h.CA+h.ClusterID+h.MemberFile == "" && !h.OtherEtcd && !h.Installed
 	}) {
-		f := Finding{
-			Where: h.Name, Code: HostUnfit, Warning: true, Refuses: true, Needs: Inspection, Next: status,
-			What:   h.DataDir + " contains data, and no record says which cluster it belongs to",
-			Remedy: "move that directory away, and " + status.run() + " again",
-		}
+		f := UnclaimedData(h.Name, h.DataDir)
 		if !c.Serves() {
 			f.Remedy += "; keep it, because it may have writes that no backup has"
 		}
@@ -117,4 +113,17 @@ func newNode(c *cluster, h examinedHost) (Command, string) {
 	}
 	create := Command{KubeadmInit, "FILE --restore"}
 	return create, condition + "keep only one node in the inventory, and run the script that " + create.String() + " prints" + otherwise
+}
+
+// ShowFitness reports whether the findings name the hosts that apply would refuse. Some findings hide that, because
+// the next command is another one, or has not been chosen yet.
+func (all Findings) ShowFitness() bool { return !all.has(NotInstalled, Interrupted, RestoredByHand) }
+
+// UnclaimedData returns the finding about data without a record.
+func UnclaimedData(name, dir string) Finding {
+	return Finding{
+		Where: name, Code: HostUnfit, Warning: true, Refuses: true, Needs: Inspection, Next: status,
+		What:   dir + " contains data, and no record says which cluster it belongs to",
+		Remedy: "move that directory away, and " + status.run() + " again",
+	}
 }

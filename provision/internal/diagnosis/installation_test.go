@@ -25,6 +25,13 @@ func TestIncidentsOnHosts(t *testing.T) {
 			h.around.Disks = []FileSystem{data, root}
 		}
 	}
+	const day = 24 * time.Hour
+	boots := func(offset time.Duration) func(*machine) {
+		return func(h *machine) { h.Clock.Offset, h.CertificatesBegin = offset, now.Add(-10*day) }
+	}
+	setsClock := func(name string) string {
+		return "clock-differs: exec " + name + ` -- date -u -s "@$(date +%s)" (clock)`
+	}
 	roomy, noInodes := FileSystem{Free: 1 << 40}, FileSystem{Free: 1 << 40, Inodes: new(int64)}
 	for name, c := range map[string]struct {
 		accidents []accident
@@ -56,6 +63,11 @@ func TestIncidentsOnHosts(t *testing.T) {
 		"workstation an hour off":      {[]accident{on("abc", ahead(time.Hour)), on("c", stops)}, "cluster clock-differs: status (clock); c member-stopped: apply (earlier-fix)"},
 		"clock of the host to start":   {[]accident{on("c", ahead(3*time.Second)), on("c", stops)}, "c clock-differs: status (clock); c member-stopped: apply (earlier-fix)"},
 		"clock, and nothing to repair": {[]accident{on("c", ahead(time.Hour))}, "c clock-differs: status (clock) warning"},
+		"no clock battery": {[]accident{on("abc", waits), on("abc", boots(-100*day))},
+			"a " + setsClock("a") + "; b " + setsClock("b") + "; c " + setsClock("c")},
+		"past the end of the certificates": {[]accident{on("c", waits), on("c", boots(400*day))}, "c " + setsClock("c")},
+		"no battery, old connections":      {[]accident{on("c", boots(-100*day))}, "c " + setsClock("c") + " warning"},
+		"days off, valid certificates":     {[]accident{on("abc", boots(-3*day))}, "cluster clock-differs: status (clock) warning"},
 		"authentication, and Kubernetes": {
 			[]accident{on("a", func(h *machine) { h.answer.Denied = true }), runs(APIServer{NoStore: true, Delivered: true})},
 			"cluster auth-denied: " + strings.TrimPrefix(grantRoot(pki.HealthcheckUser, apiServerUser).String(), "muster ") + " (password)",

@@ -109,3 +109,11 @@ func (c Code) Has(e Effect) bool { return effects()[c]&e != 0 }
 func (all Findings) Having(e Effect) Findings {
 	return slices.DeleteFunc(slices.Clone(all), func(f Finding) bool { return !f.Code.Has(e) })
 }
+
+// alwaysWarning is Kind.Warning for a finding that is never a problem.
+const alwaysWarning = "yes"
+
+// IsWarning reports whether every finding with the code is only a warning.
+func (c Code) IsWarning() bool {
+	return slices.ContainsFunc(Kinds(), func(k Kind) bool { return k.Code == c && k.Warning == alwaysWarning })
+}

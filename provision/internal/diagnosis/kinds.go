@@ -106,13 +106,14 @@ func table() []rule {
 	noCertificates := anywhere(PKIMissing, PKIOutdated, CertificatesExpired)
 	by := func(all ...hiding) []hiding { return all }
 	return []rule{
-		{find: offlineWorkstation, stage: always},
+		{find: offlineWorkstation, stage: anyCluster},
 		{find: unadopted, stage: identity},
 		{find: otherClusters, stage: identity, kinds: []Kind{
 			{Code: OtherCluster, Effects: WrongHosts | WrongData | KeepsLedger | Existed | MayHaveExisted,
 				Cause: "A host belongs to [another cluster](rules-hosts.md#an-inventory-that-does-not-fit), is a clone, or was renamed. " +
 					"Or the cluster runs on other machines.",
-				Fix: "Correct the inventory."},
+				Warning: "if this workstation has since created another cluster of the same name",
+				Fix:     "Correct the inventory."},
 		}},
 		{find: restoredByHand, stage: identity, kinds: []Kind{
 			{Code: RestoredByHand, Effects: WrongHosts | WrongData,
@@ -134,7 +135,7 @@ func table() []rule {
 		{find: clocks, kinds: []Kind{
 			{Code: ClockDiffers,
 				Cause:   "A clock is wrong by more than a second. Hosts that agree may differ from the workstation by 4 minutes.",
-				Warning: "unless a repair would refuse the host",
+				Warning: "unless a repair would refuse the host, or the member is down because its certificates are not valid at that time",
 				Fix:     "Set it."},
 		}},
 		{find: unreachableHosts, hiddenBy: by(byOfflineWorkstation), kinds: []Kind{
@@ -324,7 +325,7 @@ func table() []rule {
 			{Code: APIServerOutdated, Effects: ShowsChanges,
 				Cause: "A kube-apiserver started before its CA file changed, its `--etcd-servers` differs from the members, or its next " +
 					"start lacks a file or has other flags.",
-				Warning: "yes",
+				Warning: alwaysWarning,
 				Fix:     "`apply`; for a systemd unit, set the printed flag"},
 			{Code: APIServerNotReady, Effects: ShowsChanges,
 				Cause: "A kube-apiserver has no process, keeps crashing, renews no lease, cannot reach a member or the cluster for its " +
@@ -345,19 +346,19 @@ func table() []rule {
 				{Code: WouldNotStart, Effects: ShowsChanges | NoRestart | Degrades,
 					Cause: "The member runs, but its unit is disabled, it lacks its binary, its account or a file, or a trial of its start " +
 						"fails. Do not reboot the host.",
-					Warning: "yes",
+					Warning: alwaysWarning,
 					Fix:     "`apply`"},
 			}},
 		{find: growthLimited, stage: repair, kinds: []Kind{
 			{Code: GrowthLimited, Alerts: []string{"MusterGrowthLimited"},
 				Cause:   "The growth of one resource is refused.",
-				Warning: "yes",
+				Warning: alwaysWarning,
 				Fix:     "Stop its client and delete objects, or compact."},
 		}},
 		{find: quotaAlmostFull, stage: repair, hiddenBy: by(anywhere(NoSpace, GrowthLimited)), kinds: []Kind{
 			{Code: QuotaAlmostFull, Alerts: []string{"MusterDatabaseAlmostFull"},
 				Cause:   "At least 80% of the quota is in use.",
-				Warning: "yes",
+				Warning: alwaysWarning,
 				Fix:     "Compact, or raise the quota."},
 		}},
 		{find: blockedWrites, hiddenBy: by(anywhere(Interrupted, WritesBlocked)), kinds: []Kind{
@@ -382,14 +383,14 @@ func table() []rule {
 			{Code: SlowProcessor, Effects: Degrades, Alerts: []string{"MusterSlowWrites"},
 				Cause: "The member is [much slower than the others](guarantees.md#slow-members) or has slow fsyncs, because it waits for " +
 					"a CPU.",
-				Warning: "yes",
+				Warning: alwaysWarning,
 				Fix:     "Stop or limit other programs."},
 		}},
 		{find: slowDisks, kinds: []Kind{
 			{Code: SlowDisk, Effects: Degrades, Alerts: []string{"MusterSlowDisk", "MusterSlowWrites"},
 				Cause: "The median of the latest fsyncs takes 100 ms, or 25 ms and ten times as long as on another member. If the others " +
 					"are fast, [they take over](guarantees.md#slow-members).",
-				Warning: "yes",
+				Warning: alwaysWarning,
 				Fix:     "`doctor`"},
 		}},
 		{find: laggingMembers, hiddenBy: by(onSameHost(MemberLags)), kinds: []Kind{
@@ -401,7 +402,7 @@ func table() []rule {
 		{find: slowWrites, hiddenBy: by(anywhere(DiskHangs, SlowProcessor, SlowDisk, MemberLags)), kinds: []Kind{
 			{Code: SlowNetwork, Alerts: []string{"MusterSlowWrites"},
 				Cause:   "A member waits 400 ms for a majority, or `doctor` finds a round trip too slow for the timeouts.",
-				Warning: "yes",
+				Warning: alwaysWarning,
 				Fix:     "`doctor`"},
 		}},
 		{find: crashedMembers, kinds: []Kind{
@@ -413,63 +414,63 @@ func table() []rule {
 		{find: frequentElections, kinds: []Kind{
 			{Code: FrequentElections, Alerts: []string{"MusterLeaderChanges"},
 				Cause:   "The leader has changed 4 times in 15 minutes.",
-				Warning: "yes",
+				Warning: alwaysWarning,
 				Fix:     "`doctor`"},
 		}},
 		{find: secondManifests, kinds: []Kind{
 			{Code: SecondManifest, Effects: Overrides,
 				Cause: "A copy such as `etcd.yaml.bak` or `kube-apiserver.yaml.old` lies beside a manifest, and the kubelet may run it. " +
 					"While a copy of the member's manifest differs from it, `apply` exits with 1.",
-				Warning: "yes",
+				Warning: alwaysWarning,
 				Fix:     "`exec`, to move it away"},
 		}},
 		{find: settingsDrift, hiddenBy: by(anywhere(Interrupted)), kinds: []Kind{
 			{Code: SettingsDiffer, Effects: ShowsChanges | Overrides,
 				Cause:   "The flags in effect differ from the inventory. While a systemd drop-in overrides them, `apply` exits with 1.",
-				Warning: "yes",
+				Warning: alwaysWarning,
 				Fix:     "`plan`; move the settings of a drop-in to the inventory"},
 		}},
 		{find: installationDiffers, stage: repair, hiddenBy: by(problemOnSameHost, onSameHost(WouldNotStart), noPKI), kinds: []Kind{
 			{Code: InstallationDiffers, Effects: ShowsChanges,
 				Cause: "A file or a timer of the installation is missing, changed or not in effect. `doctor` also reports mixed " +
 					"versions, and half an installation.",
-				Warning: "yes",
+				Warning: alwaysWarning,
 				Fix:     "`apply`"},
 		}},
 		{find: readOnlyRoots, kinds: []Kind{
 			{Code: ReadOnlyRoot,
 				Cause:   "The file system of `/etc` is read-only, usually after an error of the disk. The next renewal will fail.",
-				Warning: "yes",
+				Warning: alwaysWarning,
 				Fix:     "Repair the disk, and mount it writable."},
 		}},
 		{find: noRestarts, kinds: []Kind{
 			{Code: RestartOff,
 				Cause:   "A drop-in keeps systemd from starting the member again after a crash.",
-				Warning: "yes",
+				Warning: alwaysWarning,
 				Fix:     "Delete `Restart=` there."},
 		}},
 		{find: deadEndpoints, kinds: []Kind{
 			{Code: EndpointDead,
 				Cause:   "A kube-apiserver is ready, but no control-plane node reaches one at the `controlPlaneEndpoint`.",
-				Warning: "yes",
+				Warning: alwaysWarning,
 				Fix:     "Repair the load balancer, the virtual IP or the DNS name."},
 		}},
 		{find: newDataDirs, kinds: []Kind{
 			{Code: DataDirChanged,
 				Cause:   "The inventory has a [new data directory](hosts.md#move-the-data).",
-				Warning: "yes",
+				Warning: alwaysWarning,
 				Fix:     "`apply`"},
 		}},
 		{find: relatedClusters, kinds: []Kind{
 			{Code: IsCopy, Effects: NotForDoctor,
 				Cause:   "The cluster is a [copy](restore.md#a-drill-or-staging) without a continuous backup.",
-				Warning: "yes",
+				Warning: alwaysWarning,
 				Fix:     "Set another `backup.to`."},
 		}},
 		{find: expiringCertificates, hiddenBy: by(noCertificates), kinds: []Kind{
 			{Code: CertificatesExpire, Effects: CoversCertificates, Alerts: []string{"MusterCertificateExpires"},
 				Cause:   "A certificate [expires soon](rules-certificates.md#thresholds).",
-				Warning: "yes",
+				Warning: alwaysWarning,
 				Fix:     "`certs renew`; for the CA `certs rotate-ca`"},
 		}},
 		{find: keyAway, hiddenBy: by(anywhere(CAKeyMissing, PKIOutdated, CertificatesExpired, CertificatesExpire)), kinds: []Kind{
@@ -482,52 +483,52 @@ func table() []rule {
 			{Code: NoRenewal, Effects: Ignorable,
 				Cause: "Nothing renews the certificates. `status` reports that only if they expire over 30 days before that of a " +
 					"kube-apiserver, as after a plain `kubeadm upgrade`.",
-				Warning: "yes",
+				Warning: alwaysWarning,
 				Fix:     "`certs renew --all`, and [schedule the renewal](certificates.md#renew-unattended)."},
 		}},
 		{find: overdueRenewal, hiddenBy: by(noCertificates, anywhere(CertificatesExpire, CAKeyMissing, NoRenewal)), kinds: []Kind{
 			{Code: RenewalOverdue,
 				Cause:   "The certificates of the members have been due for eight days, so no job renews them.",
-				Warning: "yes",
+				Warning: alwaysWarning,
 				Fix:     "`certs renew`, and [schedule the renewal](certificates.md#renew-unattended)."},
 		}},
 		{find: servingCertificates, kinds: []Kind{
 			{Code: APIServerExpires,
 				Cause:   "The certificate that a kube-apiserver shows to its clients expires within 30 days. kubeadm's last one year.",
-				Warning: "yes",
+				Warning: alwaysWarning,
 				Fix:     "`exec`, to renew them and restart the pods"},
 		}},
 		{find: diskPressure, kinds: []Kind{
 			{Code: DiskPressure, Effects: FailsJob,
 				Cause:   "A disk with files of muster is close to the limit at which the kubelet evicts pods.",
-				Warning: "yes",
+				Warning: alwaysWarning,
 				Fix:     "Free space."},
 		}},
 		{find: snapshotRoom, hiddenBy: by(onSameHost(DiskFull, SystemDiskFull)), kinds: []Kind{
 			{Code: NoSnapshotRoom, Effects: FailsJob,
 				Cause: "The next scheduled snapshots would not leave [enough of their disk](rules-backup.md#scheduled-snapshots) free, " +
 					"so they fail.",
-				Warning: "yes",
+				Warning: alwaysWarning,
 				Fix:     "Free space, or change `backup.directory`."},
 		}},
 		{find: handedOutKeys, hiddenBy: by(noCertificates), kinds: []Kind{
 			{Code: KeyHandedOut,
 				Cause:   "An earlier `monitoring` has written a key that can read and delete all data, and the members trust it.",
-				Warning: "yes",
+				Warning: alwaysWarning,
 				Fix:     "`monitoring`, and give the files to Prometheus; then `certs rotate-ca`."},
 		}},
 		{find: outdatedExports, hiddenBy: by(sameCommand, noCertificates), kinds: []Kind{
 			{Code: CopyOutdated, Effects: FailsJob,
 				Cause: "An [exported certificate](certificates.md#keep-exported-certificates-valid) is due, or is from before a change " +
 					"of the CA.",
-				Warning: "yes",
+				Warning: alwaysWarning,
 				Fix:     "`certs export` or `monitoring`; give the files to the client."},
 		}},
 		{find: clientCertificates, hiddenBy: by(noCertificates), kinds: []Kind{
 			{Code: ClientExpires, Effects: FailsJob, Alerts: []string{"MusterClientCertificateExpires"},
 				Cause: "A client presents a certificate to musterd that [expires soon](rules-certificates.md#thresholds), or has " +
 					"expired.",
-				Warning: "yes",
+				Warning: alwaysWarning,
 				Fix:     "Give it a new one."},
 		}},
 		{find: behindHosts, hiddenBy: by(noPKI)},
@@ -545,21 +546,21 @@ func table() []rule {
 				Fix:     "`apply`; for an adoption `adopt`"},
 		}},
 		{find: unfinishedBesideProblem, hiddenBy: by(anywhere(Interrupted, WritesBlocked, NotFinished))},
-		{find: apiServersInOutage, stage: always, hiddenBy: by(anywhere(CertificatesExpired), byFindingOnAPIServers)},
-		{find: unreadAPIServersInOutage, stage: always,
+		{find: apiServersInOutage, stage: anyCluster, hiddenBy: by(anywhere(CertificatesExpired), byFindingOnAPIServers)},
+		{find: unreadAPIServersInOutage, stage: anyCluster,
 			hiddenBy: by(anywhere(CertificatesExpired), onSameHost(HostUnreachable, APIServerNotReady))},
-		{find: unexplainedOutage, stage: always, hiddenBy: by(anyProblem)},
-		{find: failedReads, stage: always, hiddenBy: by(explainsFailedRead, byOfflineWorkstation)},
-		{find: skippedDataChecks, stage: always},
-		{find: unexplainedMembers, stage: always, hiddenBy: by(anyProblem)},
-		{find: remainingAccess, stage: always, kinds: []Kind{
+		{find: unexplainedOutage, stage: anyCluster, hiddenBy: by(anyProblem)},
+		{find: failedReads, stage: anyCluster, hiddenBy: by(explainsFailedRead, byOfflineWorkstation)},
+		{find: skippedDataChecks, stage: anyCluster},
+		{find: unexplainedMembers, stage: anyCluster, hiddenBy: by(anyProblem)},
+		{find: remainingAccess, stage: anyCluster, kinds: []Kind{
 			{Code: AccessRemains,
 				Cause:   "A [removed person](security.md#remove-a-person) still has keys that work.",
-				Warning: "yes",
+				Warning: alwaysWarning,
 				Fix:     "`apply`, then `certs rotate-ca`; rotate the keys of Kubernetes that the finding names"},
 			{Code: RotationUnfinished,
 				Cause:   "A replacement of the CA has not ended.",
-				Warning: "yes",
+				Warning: alwaysWarning,
 				Fix:     "`certs rotate-ca`"},
 		}},
 		// The active measurements of doctor, and the open points after the first apply.
@@ -583,21 +584,25 @@ func table() []rule {
 				Cause: "The timeouts are too short for the disks or the network.",
 				Fix:   "Set the proposed timeouts."},
 			{Code: NotChecked, Only: Doctor,
-				Cause: "A check or a measurement was not possible.",
-				Fix:   "Correct the cause, then `doctor`."},
+				Cause:   "A check or a measurement was not possible.",
+				Warning: "unless it leaves a disk, the network, the binaries, the snapshots or a kube-apiserver's connection unchecked",
+				Fix:     "Correct the cause, then `doctor`."},
 			{Code: NoRemoteBackup, Only: Doctor, Effects: Ignorable,
 				Cause:   "No backup is known to be off the hosts.",
-				Warning: "yes",
+				Warning: alwaysWarning,
 				Fix:     "Set `backup.to`."},
 			{Code: NoKubernetesKeys, Only: Doctor, Effects: Ignorable,
-				Cause: "The [keys of Kubernetes](kubernetes.md#save-the-keys-of-kubernetes) are not saved yet, so a backup does not bring it back.",
-				Fix:   "`apply`, when the control plane runs."},
+				Cause:   "The [keys of Kubernetes](kubernetes.md#save-the-keys-of-kubernetes) are not saved yet, so a backup does not bring it back.",
+				Warning: alwaysWarning,
+				Fix:     "`apply`, when the control plane runs."},
 			{Code: CAKeyCopy, Only: Apply, Effects: Ignorable,
-				Cause: "The only copy of the CA key is in the certificate directory.",
-				Fix:   "Copy the certificate directory."},
+				Cause:   "The only copy of the CA key is in the certificate directory.",
+				Warning: alwaysWarning,
+				Fix:     "Copy the certificate directory."},
 			{Code: NoAlerts, Only: Apply, Effects: Ignorable,
-				Cause: "No alert reports a failed member.",
-				Fix:   "`monitoring`"},
+				Cause:   "No alert reports a failed member.",
+				Warning: alwaysWarning,
+				Fix:     "`monitoring`"},
 		}},
 	}
 }

@@ -91,3 +91,17 @@ func TestManualHasTheRefusals(t *testing.T) {
 		}
 	}
 }
+
+func TestManualSaysWhatIsAWarning(t *testing.T) {
+	manual := map[Code]string{}
+	for _, k := range Kinds() {
+		manual[k.Code] = k.Warning
+	}
+	for _, e := range incidents() {
+		for _, f := range Of(e) {
+			if says := manual[f.Code]; says == "" && f.Warning || says == alwaysWarning && !f.Warning {
+				t.Fatalf("the manual has %q for %s, and its warning is %t: %s", says, f.Code, f.Warning, f.What)
+			}
+		}
+	}
+}

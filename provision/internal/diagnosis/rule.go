@@ -35,8 +35,8 @@ const (
 	rebuilding
 	// repair is damage of single members. A command that rebuilds the cluster, or resumes, also puts that right.
 	repair
-	// always is true of any cluster.
-	always
+	// anyCluster is true of any cluster.
+	anyCluster
 )
 
 // result is a finding with the rule that has found it.
@@ -75,7 +75,7 @@ func onlyFor(code Code, hides hiding) hiding {
 func (higher result) hides(c *cluster, r *rule, f Finding) bool {
 	resumesOrRebuilds := higher.rule.stage == rebuilding || higher.Code == Interrupted
 	switch {
-	case higher.rule.stage == identity && r.stage != always, resumesOrRebuilds && r.stage == repair:
+	case higher.rule.stage == identity && r.stage != anyCluster, resumesOrRebuilds && r.stage == repair:
 		return true
 	}
 	return slices.ContainsFunc(r.hiddenBy, func(hides hiding) bool { return hides(c, higher.Finding, f) })

@@ -109,7 +109,7 @@ func (s *State) Refuse(found *preflight.Error) error {
 func (s *State) Examine(hosts []*engine.Host) (*preflight.Error, error) {
 	found, err := s.surveyor().examiner().Examine(hosts,
 		preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock, s.surveyor().checkQuota,
-		preflight.AsRoot(preflight.Ports(nil), s.surveyor().checkPlacement, s.surveyor().checkMove,
+		preflight.AsRoot(preflight.Ports(nil), preflight.OwnData, s.surveyor().checkPlacement, s.surveyor().checkMove,
 			preflight.Record, preflight.Interrupted, preflight.StoreKeys),
 	)
 	if err != nil {
@@ -118,16 +118,25 @@ func (s *State) Examine(hosts []*engine.Host) (*preflight.Error, error) {
 	return found, s.ExamineAPIServers(found)
 }
 
-// ExamineSetup is Examine without what Findings have already.
-func (s *State) ExamineSetup(hosts []*engine.Host) (*preflight.Error, error) {
-	_, unhealthy := s.Findings.First()
-	if !unhealthy && len(s.Findings.With(diagnosis.ClockDiffers)) == 0 {
-		return s.Examine(hosts)
+// fitness are the checks of Examine whose problems status shows, too. The diagnosis has the rules on clocks, space and data.
+func fitness() []preflight.Check {
+	return []preflight.Check{
+		preflight.Privilege, preflight.Machine, preflight.Name, preflight.AsRoot(preflight.Pod, preflight.Ports(nil), preflight.DataLink),
 	}
-	found, err := s.surveyor().examiner().Examine(hosts,
-		preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space,
-		preflight.AsRoot(preflight.Ports(nil), preflight.OwnData, preflight.Record),
-	)
+}
+
+// ExamineSetup is Examine without the checks that Findings have made already.
+func (s *State) ExamineSetup(hosts []*engine.Host) (*preflight.Error, error) {
+	checks := []preflight.Check{preflight.Space, preflight.AsRoot(preflight.Record)}
+	if !s.Findings.ShowFitness() {
+		checks = slices.Concat(fitness(), checks, []preflight.Check{preflight.Clock, preflight.AsRoot(preflight.UnclaimedData)})
+	}
+	failing, _ := s.Findings.ForDoctor()
+	if _, unhealthy := failing.First(); !unhealthy { // otherwise the findings say more about the data and the members
+		checks = append(checks, s.surveyor().checkQuota,
+			preflight.AsRoot(s.surveyor().checkPlacement, s.surveyor().checkMove, preflight.Interrupted, preflight.StoreKeys))
+	}
+	found, err := s.surveyor().examiner().Examine(hosts, checks...)
 	if err != nil {
 		return nil, err
 	}
@@ -158,7 +167,7 @@ func (s surveyor) checkPlacement(e *preflight.Exam) error {
 	}
 	switch {
 	case f.Data == actual.DataLink || f.Data == actual.DataFilled && f.Record == (actual.Record{}):
-		return preflight.OwnData(e)
+		return nil // preflight.OwnData refuses it
 	case f.DataUnmounted && (p.NoData != "" || e.Role == engine.Replaced):
 		return preflight.Mounted(e)
 	case e.Role == engine.Replaced || f.Data == "":

@@ -149,7 +149,7 @@ func (s *State) SurveyFit(ctx context.Context) error {
 	if _, all := s.Findings.Having(diagnosis.StopsSigning).First(); !all {
 		err := s.WithoutUnfit(
 			preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock,
-			preflight.AsRoot(preflight.Ports(nil), s.surveyor().checkPlacement),
+			preflight.AsRoot(preflight.Ports(nil), preflight.OwnData, s.surveyor().checkPlacement),
 		)
 		if err != nil {
 			return err

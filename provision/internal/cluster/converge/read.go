@@ -90,7 +90,7 @@ func (s *State) ReadCluster(ctx context.Context, o ReadOptions) *collector.Resul
 	return seen
 }
 
-// examineFitness notes why apply would refuse each host that was read. The diagnosis has its own rules on clocks, space and data.
+// examineFitness notes why apply would refuse each host that was read.
 func (s *State) examineFitness(cluster collector.Target) {
 	read := map[string]*collector.Host{}
 	for i, h := range cluster.Hosts {
@@ -99,7 +99,7 @@ func (s *State) examineFitness(cluster collector.Target) {
 		}
 	}
 	found, err := preflight.Examiner{Run: s.Run, Store: s.PKI}.Examine(s.Only(func(h *engine.Host) bool { return read[h.Name] != nil }),
-		preflight.Privilege, preflight.Machine, preflight.Name, preflight.AsRoot(preflight.Pod, preflight.Ports(nil)))
+		fitness()...)
 	if err != nil { // only the CA can be unreadable, which has a finding
 		s.Log.Debug("examine the hosts", "error", err)
 		return

@@ -5,7 +5,6 @@ package doctor
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -31,15 +30,9 @@ const readLimit = 20 * time.Second
 
 // Examine checks the hosts that status has reached. Their facts must include the programs.
 func Examine(ctx context.Context, r *converge.State, status Status) (*Report, error) {
-	r.Findings = slices.DeleteFunc(slices.Clone(status.Findings), func(f diagnosis.Finding) bool { return f.Code.Has(diagnosis.NotForDoctor) })
+	r.Findings = status.Findings
 	d := &doctor{run: r, status: status}
-	for _, f := range r.Findings {
-		if f.Warning && f.Code.Has(diagnosis.Ignorable|diagnosis.PassesDoctor) {
-			d.report.Warnings = append(d.report.Warnings, f)
-		} else {
-			d.report.Findings = append(d.report.Findings, f)
-		}
-	}
+	d.report.Findings, d.report.Warnings = status.Findings.ForDoctor()
 	d.listHosts()
 	d.mixedVersions()
 	if _, wrong := r.Findings.Having(diagnosis.WrongData).Blocking(); wrong { // every further fix would be for the wrong hosts or data
@@ -79,10 +72,15 @@ type doctor struct {
 	report   Report
 }
 
+// find adds a finding that fails doctor. The table of findings says whether it is only a warning.
 func (d *doctor) find(code diagnosis.Code, where, what, remedy string) {
+	d.add(diagnosis.Finding{Code: code, Where: where, What: what, Remedy: remedy, Warning: code.IsWarning()})
+}
+
+func (d *doctor) add(f diagnosis.Finding) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.report.Findings = append(d.report.Findings, diagnosis.Finding{Code: code, Where: where, What: what, Remedy: remedy})
+	d.report.Findings = append(d.report.Findings, f)
 }
 
 func (d *doctor) warn(code diagnosis.Code, where, what, remedy string) {
@@ -121,7 +119,7 @@ func (d *doctor) listHosts() {
 func (d *doctor) looked(i int) bool { return d.report.Hosts[i].Reached }
 
 // diagnosed reports whether status has a finding already.
-func (d *doctor) diagnosed(where string, code diagnosis.Code) bool {
-	_, found := d.status.Findings.With(code).About(where)
+func (d *doctor) diagnosed(where string, codes ...diagnosis.Code) bool {
+	_, found := d.status.Findings.With(codes...).About(where)
 	return found
 }

@@ -24,9 +24,11 @@ func (d *doctor) examine(ctx context.Context) error {
 	}
 	for _, p := range found.Problems {
 		at := slices.IndexFunc(d.run.Hosts, func(h *engine.Host) bool { return h.Name == p.Host })
-		told := d.diagnosed(p.Host, diagnosis.Code(p.Code)) && p.Code != string(diagnosis.HostUnfit) ||
-			slices.ContainsFunc(d.status.Findings, func(f diagnosis.Finding) bool { return f.Where == p.Host && f.What == p.Text })
-		if !told && (at < 0 || d.looked(at)) { // with a kube-apiserver alone, or a controller
+		isExamined := at < 0 || d.looked(at) // with a kube-apiserver alone, or a controller
+		// Each other code stands for one fact, of a host or of all.
+		code := diagnosis.Code(p.Code)
+		isShown := code != diagnosis.HostUnfit && (d.diagnosed(p.Host, code) || d.diagnosed(diagnosis.Cluster, code))
+		if isExamined && !isShown {
 			d.find(diagnosis.HostUnfit, p.Host, p.Text, p.Hint)
 		}
 	}
@@ -99,12 +101,11 @@ func (d *doctor) installed(h *engine.Host) {
 			missing = append(missing, want)
 		}
 	}
-	untold := func(file string) bool {
-		return !slices.ContainsFunc(d.status.Findings, func(f diagnosis.Finding) bool { return f.Where == h.Name && strings.Contains(f.What, file) })
-	}
+	// apply is the fix of these findings, too, and installs all files.
+	isShown := d.diagnosed(h.Name, diagnosis.InstallationDiffers, diagnosis.CannotStart, diagnosis.WouldNotStart, diagnosis.MemberStopped)
 	some := len(missing) < count
 	switch {
-	case f.Unit.Loaded && !slices.ContainsFunc(missing, untold):
+	case f.Unit.Loaded && (len(missing) == 0 || isShown):
 	case f.Unit.Loaded:
 		d.find(diagnosis.InstallationDiffers, h.Name, fmt.Sprintf("%s is installed, but files are missing: %s", unit.Title(), strings.Join(missing, ", ")), apply)
 	case some && !f.Unit.Loaded && f.Files[unit.Path].SHA256 != "":

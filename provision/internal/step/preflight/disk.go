@@ -10,8 +10,10 @@ import (
 // below the mount point, and be hidden when the right one is mounted.
 func Mounted(e *Exam) error {
 	if f := e.Facts; f.DataUnmounted {
-		e.coded(diagnosis.DiskUnmounted, fmt.Sprintf("the disk of %s is not mounted at %s", e.Want.Member.DataDir, f.MissingMount),
-			fmt.Sprintf("mount it, or a new disk; to do without one, remove %s from /etc/fstab or the mount units, and dataMount from %s", f.MissingMount, e.Want.Paths.Record))
+		unmounted := diagnosis.UnmountedDisk(e.Name, e.Want.Member.DataDir, f.MissingMount)
+		unmounted.Remedy += fmt.Sprintf("; to do without one, remove %s from /etc/fstab or the mount units, and dataMount from %s",
+			f.MissingMount, e.Want.Paths.Record)
+		e.Found(unmounted)
 	}
 	return nil
 }

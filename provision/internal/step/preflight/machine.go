@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/actual"
@@ -23,8 +24,8 @@ const (
 
 // Warnings reports what does not prevent the operation.
 func Warnings(h *engine.Host) {
-	if h.Facts.Sync > diagnosis.SyncTarget {
-		h.Warn(fmt.Sprintf("fsync on the disk of %s takes %v; more than %v slows down the cluster", h.Want.Member.DataDir, h.Facts.Sync.Round(100*time.Microsecond), diagnosis.SyncTarget))
+	if f, isSlow := diagnosis.SlowFsync(h.Name, h.Want.Member.DataDir, h.Facts.Sync, ""); isSlow {
+		h.Warn(f.What + "; " + f.Remedy)
 	}
 	if h.Facts.SocketsUnknown {
 		h.Warn("the command ss is missing (package iproute2), so muster cannot check that the ports are free")
@@ -147,31 +148,16 @@ func hasPrograms(h *engine.Host) bool {
 
 // Clock checks that the host's clock agrees with those of the other hosts, and roughly with the workstation's.
 func Clock(e *Exam) error {
-	off := e.Facts.ClockOffset
-	own := diagnosis.ClockOf(off, e.Facts.ClockError)
-	all := []diagnosis.HostClock{own}
+	own := diagnosis.Facts{Clock: diagnosis.ClockOf(e.Facts.ClockOffset, e.Facts.ClockError)}
+	first := collector.FirstToExpire(e.Facts)
+	own.CertificatesBegin, own.CertificatesExpire = first.Begin, first.End
+	all := []diagnosis.HostClock{own.Clock}
 	for _, h := range e.run.Only(func(h *engine.Host) bool { return h != e.Host && h.Facts.Kernel != "" }) {
 		all = append(all, diagnosis.ClockOf(h.Facts.ClockOffset, h.Facts.ClockError))
 	}
-	if !own.Refused(all) {
-		return nil
+	if f, isWrong := diagnosis.WrongClock(e.Name, own, all, time.Now()); isWrong && f.Refuses {
+		f.Where = e.Name // an operation leaves out hosts by their problems
+		e.Found(f)
 	}
-	direction := "ahead of"
-	if off < 0 {
-		direction = "behind"
-	}
-	fix := "set the host's clock (timedatectl set-ntp true)"
-	if len(all) > 1 && diagnosis.Agree(all) {
-		fix = "all hosts have the same time, so set the workstation's clock"
-	}
-	e.coded(diagnosis.ClockDiffers, fmt.Sprintf("the clock is %v %s the workstation's clock", roundOffset(off.Abs()), direction), fix)
 	return nil
-}
-
-// roundOffset leaves the digits that can be known: a busy host answers late.
-func roundOffset(d time.Duration) time.Duration {
-	if d < 2*time.Second {
-		return d.Round(100 * time.Millisecond)
-	}
-	return d.Round(time.Second)
 }

@@ -1,6 +1,7 @@
 package preflight
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -32,14 +33,23 @@ func Record(e *Exam) error {
 	return nil
 }
 
-// OwnData refuses data of which no record says that it belongs to the cluster.
-func OwnData(e *Exam) error {
-	dir := e.Want.Member.DataDir
-	switch {
-	case e.Facts.Data == actual.DataLink:
-		e.Problem(dir+" is a symbolic link", "set dataDir to the real directory")
-	case e.Facts.Data == actual.DataFilled && e.Facts.Record == (actual.Record{}):
-		e.Problem(dir+" contains data, and no record says which cluster it belongs to", "move it away if it is not needed, or set another dataDir")
+// OwnData is UnclaimedData and DataLink.
+func OwnData(e *Exam) error { return errors.Join(UnclaimedData(e), DataLink(e)) }
+
+// UnclaimedData refuses data of which no record says that it belongs to the cluster.
+func UnclaimedData(e *Exam) error {
+	if e.Facts.Data == actual.DataFilled && e.Facts.Record == (actual.Record{}) {
+		f := diagnosis.UnclaimedData(e.Name, e.Want.Member.DataDir)
+		f.Remedy = "move it away if it is not needed, or set another dataDir"
+		e.Found(f)
+	}
+	return nil
+}
+
+// DataLink refuses a data directory that is a symbolic link.
+func DataLink(e *Exam) error {
+	if e.Facts.Data == actual.DataLink {
+		e.Problem(e.Want.Member.DataDir+" is a symbolic link", "set dataDir to the real directory")
 	}
 	return nil
 }
