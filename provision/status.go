@@ -163,7 +163,8 @@ func examine(ctx context.Context, s *converge.State, o Options, unreachable []er
 		NoHashes: o.Quick, EtcdPrefix: o.EtcdPrefix, NewKubernetes: o.NewKubernetes,
 	})
 	// A host that does not answer may be installed.
-	isNew := !slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return wasInstalled(h) || h.Facts.Record.Reclaimed() }) && found.OwnLedger().ClusterID == "" && len(found.Findings.Having(diagnosis.MayHaveExisted)) == 0
+	isInstalled := slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return wasInstalled(h) || h.Facts.Record.Reclaimed() })
+	isNew := !isInstalled && found.OwnLedger().ClusterID == "" && len(found.Findings.Having(diagnosis.MayHaveExisted)) == 0
 	if _, _, err := s.PKI.OpenClient(); err != nil && isNew {
 		return nil, nil, err
 	}

@@ -158,7 +158,8 @@ func interruptions() []decision {
 func removals() []decision {
 	remove, readdress := onA(diagnosis.Remove), onA(diagnosis.Readdress)
 	return []decision{
-		{"a silent member of a colleague", onA(diagnosis.Prune), diagnosis.Evidence{Unlisted: []diagnosis.UnlistedMember{{Name: "a", Led: refused}}}, diagnosis.InventoryOutdated},
+		{"a silent member of a colleague", onA(diagnosis.Prune),
+			diagnosis.Evidence{Unlisted: []diagnosis.UnlistedMember{{Name: "a", Led: refused}}}, diagnosis.InventoryOutdated},
 		{"one of its members", remove, given(uses("b", going, staying)), ""},
 		{"its last member", remove, given(uses("b", going)), diagnosis.APIServerCutOff},
 		{"the last member of one of two", remove, given(uses("b", going), uses("c", staying)), diagnosis.APIServerCutOff},

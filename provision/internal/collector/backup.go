@@ -21,7 +21,8 @@ func (c *reader) awaitFirstBackup(ctx context.Context) {
 	}
 	limit := time.Now().Add(firstBackupLimit)
 	c.each(func(h *Host, to *diagnosis.Host) {
-		for c.Setup.BackupTo != "" && h.Remote != nil && pending(to.Metrics.OrZero().Values) && time.Now().Before(limit) && clock.Pause(ctx, 200*time.Millisecond) == nil {
+		for c.Setup.BackupTo != "" && h.Remote != nil && pending(to.Metrics.OrZero().Values) && time.Now().Before(limit) &&
+			clock.Pause(ctx, 200*time.Millisecond) == nil {
 			to.Metrics = ReadMetrics(ctx, *h)
 		}
 	})

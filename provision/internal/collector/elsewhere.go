@@ -64,7 +64,7 @@ func (c *reader) findUnlisted(ctx context.Context, seen diagnosis.Evidence) {
 }
 
 // findFormer asks at the addresses of the members of replaced clusters. Their machines are meant to
-// be off, so an address that accepts no connection is no gap.
+// be off, so an address that accepts no connection is no failed reading.
 func (c *reader) findFormer(ctx context.Context, seen diagnosis.Evidence) {
 	ledger := seen.OwnLedger()
 	for _, old := range ledger.LeftBehind {

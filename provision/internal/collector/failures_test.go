@@ -83,7 +83,7 @@ var exceptions = []struct {
 	// applies is nil for always.
 	applies func(after diagnosis.Evidence) bool
 }{
-	// It is the last resort, and its confirmation names each gap.
+	// It is the last resort, and its confirmation names each failed reading.
 	{actions: []diagnosis.Action{diagnosis.Salvage}},
 	// A member that does not name its clients must still be restarted, and the others name those that use all members.
 	{actions: []diagnosis.Action{diagnosis.Disconnect}, reading: ".Condition"},

@@ -61,7 +61,8 @@ func (c *reader) askOwn(ctx context.Context, h *Host, to *diagnosis.Host) {
 			to.OwnRoute = readingOf(false, hint.Add(errors.New(err.Error()), fix)) // a refusal proves no absence here
 		}
 	case c.client == nil || facts.Distrusts || facts.CA != "" && !slices.Contains(c.Certificates.OrZero().CAs, facts.CA):
-		to.Member, to.Untrusted = reading.Skipped[diagnosis.Answer](errors.New("the certificates of the workstation cannot be used to ask it")), true
+		to.Member = reading.Skipped[diagnosis.Answer](errors.New("the certificates of the workstation cannot be used to ask it"))
+		to.Untrusted = true
 	default:
 		begun := time.Now()
 		answer, err := c.look(ctx, through(h), at)

@@ -16,7 +16,8 @@ import (
 )
 
 var usedMetrics = []string{
-	diagnosis.HasLeaderMetric, diagnosis.IsLeaderMetric, diagnosis.QuotaMetric, report.ProcessStart, report.BackupComplete, report.BackupVerified, report.BackupObjectLost,
+	diagnosis.HasLeaderMetric, diagnosis.IsLeaderMetric, diagnosis.QuotaMetric, report.ProcessStart, report.BackupComplete,
+	report.BackupVerified, report.BackupObjectLost,
 	report.BackupSnapshotFailed, report.BackupPruneFailed, report.BackupDamaged, report.BackupFailures, report.BackupMissing, report.StoreVerified,
 	report.BackupUnseen,
 }

@@ -71,8 +71,9 @@ func (c *reader) findClosedPorts(ctx context.Context, seen diagnosis.Evidence) {
 				continue
 			}
 			port := Port{
-				Name: other.Name, Address: path.Base(other.Facts.OrZero().InstalledPeerURL), Host: c.hosts[j].Remote, Networked: len(c.hosts[j].Facts.Network.Addresses) > 0,
-				Serves: !other.Starting() && !seen.Hosts[i].Starting(), Listens: failed,
+				Name: other.Name, Address: path.Base(other.Facts.OrZero().InstalledPeerURL), Host: c.hosts[j].Remote,
+				Networked: len(c.hosts[j].Facts.Network.Addresses) > 0,
+				Serves:    !other.Starting() && !seen.Hosts[i].Starting(), Listens: failed,
 			}
 			tries = append(tries, func() {
 				// The port is checked again: a member that fails at start listens for a moment.

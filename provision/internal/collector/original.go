@@ -35,7 +35,8 @@ func (c *reader) findOriginal(ctx context.Context) (_ diagnosis.Original, unknow
 			known = append(known, diagnosis.Original{ClusterID: h.Facts.OrZero().ClusterID, Endpoints: []string{h.Clone.OrZero()}})
 		}
 	}
-	known = append(known, diagnosis.Original{ClusterID: c.Ledger.OrZero().ClusterID, Endpoints: endpoints(c.Ledger.OrZero().Members), Moves: c.replacesAllMembers()})
+	ledger := c.Ledger.OrZero()
+	known = append(known, diagnosis.Original{ClusterID: ledger.ClusterID, Endpoints: endpoints(ledger.Members), Moves: c.replacesAllMembers()})
 	for _, span := range c.foreignEnds() {
 		known = append(known, originalOf(span))
 	}

@@ -48,7 +48,8 @@ func allCAs(dir string) ([]string, error) {
 }
 
 func (s Target) owner(known workstation.Ledger) Owner {
-	o, hosts := Owner{cluster: s.Cluster, cas: readingOf(allCAs(s.Cluster.PKI.Dir)).OrZero(), remembered: known.ClusterID, hosts: s.Hosts}, s.Hosts
+	hosts := s.Hosts
+	o := Owner{cluster: s.Cluster, cas: readingOf(allCAs(s.Cluster.PKI.Dir)).OrZero(), remembered: known.ClusterID, hosts: hosts}
 	votes, most := map[string]int{}, 0
 	for _, h := range hosts {
 		record := h.Facts.Record

@@ -56,7 +56,8 @@ func (o ControlPlane) ReadStores(ctx context.Context, host *remote.Host, machine
 	if s.place = manifest.Path; !chosen {
 		s.Manifest = manifest
 		s.Broken = !p.Health(ctx, host).Present() && !slices.ContainsFunc(s.Lists, func(l StoreList) bool {
-			return l.Outdated() && !slices.ContainsFunc(l.Have, func(store Store) bool { return store.Role == StayingMember && store.Try(ctx, host).Present() })
+			return l.Outdated() && !slices.ContainsFunc(l.Have,
+				func(store Store) bool { return store.Role == StayingMember && store.Try(ctx, host).Present() })
 		})
 	}
 	return s, ctx.Err()

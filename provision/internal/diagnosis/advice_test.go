@@ -37,13 +37,15 @@ func faults() []fault {
 	installs, replaces := []string{"apply", "replace", "recover"}, []string{"replace own", "recover"}
 	return []fault{
 		{name: "stopped", shows: stops, cures: append([]string{"exec start"}, installs...)},
-		{name: "hangs", shows: both(silent, func(h *machine) { fail(&h.Metrics, TimedOut); h.Restart = "restart" }), cures: []string{"exec restart", "recover"}},
+		{name: "hangs", shows: both(silent, func(h *machine) { fail(&h.Metrics, TimedOut); h.Restart = "restart" }),
+			cures: []string{"exec restart", "recover"}},
 		{name: "emptied", shows: empties, cures: replaces},
 		{name: "new machine", shows: isNew, cures: replaces},
 		{name: "cloned", shows: has(`{"name": "other"}`), cures: replaces},
 		{name: "truncated", shows: refuses("open the store in /data/kv: object size mismatch"), cures: replaces},
 		{name: "unknown damage", shows: refuses("read /data/kv/7: bad magic"), cures: replaces},
-		{name: "damaged etcd", shows: both(exits(), func(h *machine) { h.log.Run = Run{End: "ended", Quote: Quote{Line: "wal: crc mismatch"}} }), cures: replaces},
+		{name: "damaged etcd", shows: both(exits(),
+			func(h *machine) { h.log.Run = Run{End: "ended", Quote: Quote{Line: "wal: crc mismatch"}} }), cures: replaces},
 		{name: "down without its key", shows: both(exits("error: no key"), noKey), cures: installs},
 		{name: "runs without its key", shows: noKey, cures: installs},
 		{name: "wrong certificate", shows: both(silent, noKey, func(h *machine) { h.Untrusted = true }), cures: installs},
@@ -168,7 +170,8 @@ func TestAdviceForFaultsAndTheirPairs(t *testing.T) {
 
 func TestTheQuorumComesFirst(t *testing.T) {
 	found := Of(trouble{"b": faults()[2], "c": faults()[1]}.evidence(3))
-	if got := summary(found); got != "c member-failing: exec c -- restart; b member-emptied: replace b (earlier-fix); c not-read: status (inspection) warning" {
+	const want = "c member-failing: exec c -- restart; b member-emptied: replace b (earlier-fix); c not-read: status (inspection) warning"
+	if got := summary(found); got != want {
 		t.Error(got)
 	}
 }

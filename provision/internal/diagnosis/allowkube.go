@@ -12,7 +12,8 @@ import (
 // fixUnread is for the first machine that cannot be read.
 func (k Dependents) fixUnread() string {
 	m := k.unread()[0]
-	return cmp.Or(hint.Of(m.Servers.Err()), "repair the access to "+m.Name) + "; if that machine is gone, delete it from the inventory; then run the same command again"
+	return cmp.Or(hint.Of(m.Servers.Err()), "repair the access to "+m.Name) +
+		"; if that machine is gone, delete it from the inventory; then run the same command again"
 }
 
 // oneSurvives is the rule of all commands: after the step a kube-apiserver remains that is known to work,
@@ -69,7 +70,8 @@ func (k Dependents) mayInterrupt(op Operation) error {
 			return refuse(APIServerLockOut, "the kube-apiserver on "+m.Name+" could not connect to a member again after a restart: "+s.Obstacle,
 				"run muster status, and follow its fix first")
 		case reboots && elsewhere && s.Health.Failed():
-			return refuse(APIServerUnknown, "the kube-apiserver on "+m.Name+" is not ready: "+s.Health.Reason(), "repair it first; muster status shows its state")
+			return refuse(APIServerUnknown, "the kube-apiserver on "+m.Name+" is not ready: "+s.Health.Reason(),
+				"repair it first; muster status shows its state")
 		case elsewhere && at >= 0 && !k.Stacked:
 			fix = s.Lists[at].Fix
 		}
@@ -77,7 +79,8 @@ func (k Dependents) mayInterrupt(op Operation) error {
 	// A kube-apiserver that muster cannot find shows only by its lease.
 	mayHideOne := slices.ContainsFunc(k.Machines, func(m KubeMachine) bool { return m.Name == op.Machine && len(m.found()) == 0 })
 	atStake := oneMayWork || (mayHideOne && k.mayHaveLeases())
-	if k.Store.Is(func(u StoreUse) bool { return u.silent() && u.HasIdentities }) { // Kubernetes is down already, and the step may be its repair
+	isDownAlready := k.Store.Is(func(u StoreUse) bool { return u.silent() && u.HasIdentities })
+	if isDownAlready { // the step may be the repair of Kubernetes
 		atStake = false
 	}
 	if survives || !atStake || op.StorePauses {
@@ -140,7 +143,8 @@ func (k Dependents) mayRemove(op Operation) error {
 	}
 	use, known := k.Store.Get()
 	if !known {
-		return refuse(EvidenceMissing, step+" could stop Kubernetes: it is not known whether a kube-apiserver uses the cluster: "+k.Store.Reason(), status.run())
+		return refuse(EvidenceMissing,
+			step+" could stop Kubernetes: it is not known whether a kube-apiserver uses the cluster: "+k.Store.Reason(), status.run())
 	}
 	for m := range k.servers() {
 		if !m.Retires {

@@ -45,7 +45,8 @@ func brokenBackups(c *cluster) (found Findings) {
 		return sentSnapshots(c, b)
 	}
 	add := func(what, remedy string, warning bool) {
-		found = append(found, Finding{Where: Cluster, Code: BackupBroken, What: "the continuous backup " + what, Warning: warning, Needs: BackupStore, Next: Command{Verb: Logs}, Remedy: remedy})
+		found = append(found, Finding{Where: Cluster, Code: BackupBroken, What: "the continuous backup " + what, Warning: warning,
+			Needs: BackupStore, Next: Command{Verb: Logs}, Remedy: remedy})
 	}
 	broken := func(what string, warning bool) {
 		add(what, "check the backup location; muster logs has the reason", warning)

@@ -39,7 +39,9 @@ func backupsOf(c *cluster, known []Source) []Source {
 		return earlier
 	}
 	// Only the ID shows that the snapshot on a host is from before a restore.
-	wanted := c.earlierSnapshots().Where(func(e catalog.Entry) bool { return !e.Automatic || e.Place == catalog.Local || !c.replaced(e.Cluster) })
+	wanted := c.earlierSnapshots().Where(func(e catalog.Entry) bool {
+		return !e.Automatic || e.Place == catalog.Local || !c.replaced(e.Cluster)
+	})
 	if saved, found := wanted.Current(catalog.Cluster{}).Newest(); found && len(others) == 0 {
 		s, id := newSource(File, saved.Name, saved.Position), saved.Cluster
 		s.unproven = id == "" || !c.replaced(id) && !slices.ContainsFunc(known, func(k Source) bool { return k.Holds.Cluster == id })

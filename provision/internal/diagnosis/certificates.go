@@ -30,7 +30,8 @@ func (e Evidence) exports() []pki.Copy {
 }
 
 func (dir CertificateDir) outdated() Finding {
-	return Finding{Where: Cluster, Code: PKIOutdated, Needs: PKI, Next: Command{Verb: RecoverCerts}, What: dir.Outdated, Remedy: dir.OutdatedHint}
+	return Finding{Where: Cluster, Code: PKIOutdated, Needs: PKI, Next: Command{Verb: RecoverCerts}, What: dir.Outdated,
+		Remedy: dir.OutdatedHint}
 }
 
 // wrongCertificateDir checks that the certificate directory is the one of the cluster.
@@ -188,7 +189,8 @@ func distrustingHosts(c *cluster) (found Findings) {
 		return found
 	}
 	for _, h := range only(c.examined, func(h examinedHost) bool { return h.Distrusts }) {
-		found = append(found, Finding{Where: h.Name, Code: CertificateWrong, What: "this host does not trust the present CA in " + c.Setup.PKIDir, Next: apply, Remedy: apply.run() + " to install it"})
+		found = append(found, Finding{Where: h.Name, Code: CertificateWrong,
+			What: "this host does not trust the present CA in " + c.Setup.PKIDir, Next: apply, Remedy: apply.run() + " to install it"})
 	}
 	return found
 }

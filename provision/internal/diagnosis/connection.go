@@ -73,7 +73,8 @@ func failedConnection(c *cluster, a APIServer, conn Connection) Finding {
 	f := Finding{Where: a.Machine, Code: APIServerLockedOut, Next: apply}
 	switch conn.Step {
 	case LoadFiles:
-		f.What = fmt.Sprintf("the kube-apiserver cannot load its certificate files for the members (%s, %s, %s): %s", a.CAFile, a.ClientFile, a.KeyFile, conn.Error)
+		f.What = fmt.Sprintf("the kube-apiserver cannot load its certificate files for the members (%s, %s, %s): %s", a.CAFile, a.ClientFile,
+			a.KeyFile, conn.Error)
 	case TrustMember:
 		f.What = fmt.Sprintf("with %s, the kube-apiserver refuses the certificate at %s: %s", a.CAFile, conn.Address, conn.Error)
 	case BeAccepted:
@@ -91,7 +92,8 @@ func failedConnection(c *cluster, a APIServer, conn Connection) Finding {
 	case conn.Step == Connect && routeFix == "" && a.cutOff() && len(a.Connections) > 1:
 		f.What += ", nor to any other member"
 		f.Needs, f.Next = Network, status
-		f.Remedy = "look for a firewall rule on " + a.Machine + " first (nft list ruleset), and then for one on the way that does not admit " + cmp.Or(conn.Route.Source, "its address")
+		f.Remedy = "look for a firewall rule on " + a.Machine + " first (nft list ruleset), and then for one on the way that does not admit " +
+			cmp.Or(conn.Route.Source, "its address")
 	case conn.Step == Connect:
 		f.Needs, f.Next, f.Remedy = Network, status, cmp.Or(routeFix, OpenPort(conn.Member, conn.Address))
 	case a.Delivered:

@@ -193,7 +193,8 @@ func TestLostClusterBesideARunningOneIsOffered(t *testing.T) {
 	isNew(&o.machines[0])
 	forgets(&o)
 	o.Original, o.backup = reading.Value(Original{ClusterID: "c2"}), &Backup{Spans: []archive.Span{lost, running}}
-	if f := Of(o.evidence())[0]; f.Next != status || !strings.Contains(f.Remedy, "muster restore --history c1.1") || strings.Contains(f.Remedy, "c2.1") {
+	if f := Of(o.evidence())[0]; f.Next != status || !strings.Contains(f.Remedy, "muster restore --history c1.1") ||
+		strings.Contains(f.Remedy, "c2.1") {
 		t.Errorf("%+v", f)
 	}
 }

@@ -25,7 +25,8 @@ func growthLimited(c *cluster) (found Findings) {
 		Remedy: "stop the client that writes these keys and delete those that are not needed; the limit ends by itself after a compaction. To keep them, raise quota in the inventory and run muster apply",
 	}
 	if len(limits) > 2 {
-		f.What = fmt.Sprintf("the quota is almost full, and the growth of %d prefixes is refused%s; %s", len(limits), describeConsumer(c), strings.Join(limits, "; "))
+		f.What = fmt.Sprintf("the quota is almost full, and the growth of %d prefixes is refused%s; %s", len(limits), describeConsumer(c),
+			strings.Join(limits, "; "))
 	}
 	serving := c.serving()
 	if largest, ok := c.Largest.Get(); ok && len(serving) > 0 && largest.StoreOldPercent > mostlyOldPercent {

@@ -28,7 +28,8 @@ func otherClusters(c *cluster) (found Findings) {
 	switch {
 	case len(clones) > 0:
 		f.Blocks = true
-		f.What = fmt.Sprintf("the machines of %s are clones: member %s runs on another machine, at %s", names(clones, ", "), clones[0].MemberID, at)
+		f.What = fmt.Sprintf("the machines of %s are clones: member %s runs on another machine, at %s", names(clones, ", "),
+			clones[0].MemberID, at)
 		f.Remedy = "enter the original machines in the inventory"
 		if runsElsewhere {
 			f.Remedy += "; to make a separate cluster of the clones, run muster recover"

@@ -88,7 +88,8 @@ func lostEncryptionKey(c *cluster, a APIServer) (Finding, bool) {
 	}
 	return Finding{
 		Where: a.Machine, Code: KubernetesKeysDiffer, Needs: Inspection, Next: status,
-		What:   "stored Secrets need the encryption key " + strings.Join(all[at].Lacks, ", ") + ", which the EncryptionConfiguration of the kube-apiserver lacks",
+		What: "stored Secrets need the encryption key " + strings.Join(all[at].Lacks, ", ") +
+			", which the EncryptionConfiguration of the kube-apiserver lacks",
 		Remedy: "add that key to the file again, keep the present ones, and restart the kube-apiserver; muster certs export --for control-plane DIR writes the saved keys",
 	}, true
 }

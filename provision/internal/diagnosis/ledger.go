@@ -71,10 +71,10 @@ func isRelocated(c *cluster, h examinedHost) bool {
 	return !h.Installed && h.ClusterID == c.ledger.ClusterID && slices.ContainsFunc(c.ledger.Members, atOtherAddress)
 }
 
-// lacksRenewalJob reports that no renewal job has run for RenewalDays, and that the inventory expects none elsewhere.
-func lacksRenewalJob(c *cluster) bool {
-	if c.Ledger.Failed() || !c.ownsLedger() || c.Setup.RenewedElsewhere {
+// LacksRenewalJob reports that no renewal job has run for RenewalDays, and that the inventory expects none elsewhere.
+func (e Evidence) LacksRenewalJob() bool {
+	if e.Ledger.Failed() || !e.ownsLedger() || e.Setup.RenewedElsewhere {
 		return false
 	}
-	return c.Now.Sub(c.ledger.RenewalRun) > RenewalDays*24*time.Hour
+	return e.Now.Sub(e.OwnLedger().RenewalRun) > RenewalDays*24*time.Hour
 }

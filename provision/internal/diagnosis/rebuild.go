@@ -158,7 +158,8 @@ func withRebuild(c *cluster, f Finding, decision Decision) Findings {
 		}
 	}
 	if c.needsKey() {
-		f.Remedy += "; put the CA key into " + c.Setup.PKIDir + " first; if it is lost, add the flag for a new CA: " + f.Next.String() + " --new-ca"
+		f.Remedy += "; put the CA key into " + c.Setup.PKIDir + " first; if it is lost, add the flag for a new CA: " + f.Next.String() +
+			" --new-ca"
 	}
 	for _, doubt := range decision.Doubts {
 		f.What += "; " + doubt
@@ -208,7 +209,8 @@ func recoverFrom(h host) Command { return Command{Recover, "--from " + h.Name} }
 // unreadHistory reports that lostWrites had only revisions to compare, which new writes can hide.
 func unreadHistory(c *cluster) (found Findings) {
 	serving := servingExamined(c)
-	if len(serving) == 0 || len(lineageInLedger(c).Terms) == 0 || slices.ContainsFunc(serving, func(h examinedHost) bool { return !h.History.Failed() }) {
+	if len(serving) == 0 || len(lineageInLedger(c).Terms) == 0 ||
+		slices.ContainsFunc(serving, func(h examinedHost) bool { return !h.History.Failed() }) {
 		return found
 	}
 	found = append(found, Finding{

@@ -15,7 +15,7 @@ const installationTime = 30 * 24 * time.Hour
 // outlivedCertificates warns those who rely on kubeadm's upgrades to renew everything.
 func outlivedCertificates(c *cluster) (found Findings) {
 	hosts := only(c.examined, func(h examinedHost) bool { return !h.CertificatesExpire.IsZero() })
-	if !lacksRenewalJob(c) || len(hosts) == 0 || len(c.apiServers) == 0 {
+	if !c.LacksRenewalJob() || len(hosts) == 0 || len(c.apiServers) == 0 {
 		return found
 	}
 	end := slices.MinFunc(hosts, func(a, b examinedHost) int { return a.CertificatesExpire.Compare(b.CertificatesExpire) }).CertificatesExpire

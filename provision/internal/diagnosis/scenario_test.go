@@ -148,7 +148,8 @@ func (s scenario) hostOf(m machine) Host {
 func metricsOf(b *Backup) map[string]float64 {
 	values := map[string]float64{report.BackupMissing: float64(b.Missing)}
 	for name, at := range map[string]time.Time{
-		report.BackupComplete: b.Complete, report.BackupVerified: b.Verified, report.ProcessStart: b.Started, report.BackupObjectLost: b.ObjectLost,
+		report.BackupComplete: b.Complete, report.BackupVerified: b.Verified, report.ProcessStart: b.Started,
+		report.BackupObjectLost: b.ObjectLost,
 	} {
 		values[name] = float64(at.Unix())
 	}
@@ -225,7 +226,8 @@ func holds(l report.Lineage) func(*machine) {
 func setBackTo(revision int64) func(*machine) {
 	return func(h *machine) {
 		h.history.Lineage = upTo(revision)
-		h.history.Lineage.Terms = append(h.history.Lineage.Terms, report.Term{Number: 3, ID: 3, First: uint64(revision) + 1, Last: 101, Revision: 100})
+		h.history.Lineage.Terms = append(h.history.Lineage.Terms,
+			report.Term{Number: 3, ID: 3, First: uint64(revision) + 1, Last: 101, Revision: 100})
 	}
 }
 

@@ -137,7 +137,8 @@ func sealedByAdoption(c *cluster) Findings {
 	}
 	f := Finding{
 		Where: Cluster, Code: WritesBlocked, Next: command, place: first,
-		What:   fmt.Sprintf("%s has blocked writes with the alarm CORRUPT, and has not ended; the members have all data%s", command, heldSpace(c)),
+		What: fmt.Sprintf("%s has blocked writes with the alarm CORRUPT, and has not ended; the members have all data%s", command,
+			heldSpace(c)),
 		Remedy: fmt.Sprintf("unless it still runs, run %s again; to allow writes without it, run %s", command, disarm),
 	}
 	if len(servingExamined(c)) < len(c.hosts) {

@@ -54,7 +54,8 @@ func healthyUnlistedMembers(c *cluster) Findings {
 }
 
 func (m UnlistedMember) cause() string {
-	return fmt.Sprintf("the inventory lacks the member %s (%s), which does not answer, and may have been written before that member joined", m.Name, m.ID)
+	return fmt.Sprintf("the inventory lacks the member %s (%s), which does not answer, and may have been written before that member joined",
+		m.Name, m.ID)
 }
 
 func (m UnlistedMember) fix() string {

@@ -33,7 +33,7 @@ func sentSnapshots(c *cluster, b *Backup) (found Findings) {
 	}
 	finishes := slices.ContainsFunc(c.examined, func(h examinedHost) bool { return h.Unfinished.Finish.Verb != "" })
 	switch late := IsLate(b.Complete, c.Now, b.Every); {
-	case b.LeaderUnread: // the gaps name the cause
+	case b.LeaderUnread: // a failed reading names the cause
 		return found
 	case b.Complete.IsZero() && finishes: // the last steps of a restore send one
 		return found

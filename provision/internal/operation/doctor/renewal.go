@@ -3,7 +3,6 @@ package doctor
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
@@ -14,7 +13,7 @@ import (
 func (d *doctor) renewal() {
 	installed := slices.ContainsFunc(d.run.Hosts, func(h *engine.Host) bool { return h.Facts.Record.ClusterID != "" })
 	reported := len(d.run.Findings.With(diagnosis.NoRenewal, diagnosis.RenewalOverdue)) > 0
-	if installed && !reported && d.status.Ledger.Err() == nil && time.Since(d.status.OwnLedger().RenewalRun) > diagnosis.RenewalDays*24*time.Hour {
+	if installed && !reported && d.status.LacksRenewalJob() {
 		what := fmt.Sprintf("nothing renews the certificates: "+
 			"no job has run muster certs renew or muster heal with success in the last %d days", diagnosis.RenewalDays)
 		d.warn(diagnosis.NoRenewal, "cluster", what, d.status.Setup.RenewalAdvice)

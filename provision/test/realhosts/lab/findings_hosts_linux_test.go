@@ -6,6 +6,12 @@ import (
 	"muster/provision"
 )
 
+// dateOfImage is the clock of a board without a battery. To set it removes the script, and leaves the real clock alone.
+const dateOfImage = `#!/bin/sh
+case $* in "-u -s @"[0-9]*) exec rm "$0" ;; esac
+exec /usr/bin/date -d "100 days ago" "$@"
+`
+
 // dateAhead stands in for a wrong clock, which the hosts share with the test's machine.
 const dateAhead = `#!/bin/sh
 exec /usr/bin/date -d '1 minute' "$@"
@@ -29,6 +35,9 @@ func hostRows() []row {
 		cause: func(s *scene) { s.machines[1].Write("/usr/local/bin/date", dateAhead) },
 		says:  "clock",
 		fix:   fixOnHost(1, "rm /usr/local/bin/date"),
+	}, {
+		code: "clock-differs", name: "before the certificates",
+		cause: func(s *scene) { s.machines[1].Write("/usr/local/bin/date", dateOfImage) },
 	}, {
 		code:  "member-stopped",
 		cause: onHost(2, stopMember),
