@@ -258,7 +258,19 @@ func (s *userShell) login(ctx context.Context, conn net.Conn, kind, text string,
 	}
 	ctx, end := s.host.ssh.untilHangup(ctx)
 	defer end()
-	return s.run(ctx, text, nil, s.env["HOME"], stdio{in: in, out: channel, err: channel.Stderr()})
+	return s.run(ctx, text, nil, s.env["HOME"], stdio{in: in, out: &lockedWriter{w: channel}, err: &lockedWriter{w: channel.Stderr()}})
+}
+
+// lockedWriter lets the commands of a pipeline share an output. Two writes to an SSH channel at the same time corrupt a packet.
+type lockedWriter struct {
+	mu sync.Mutex
+	w  io.Writer
+}
+
+func (l *lockedWriter) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.w.Write(p)
 }
 
 // hangupKey is the key of an *atomic.Bool in the context of a program. It says that the

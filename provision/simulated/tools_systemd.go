@@ -73,6 +73,8 @@ func systemctlTool(c *call) error {
 		})
 		fmt.Fprintln(c.out, strings.Join(units, "\n"))
 		return nil
+	case "list-jobs": // a job ends within the call that has started it, or is the state activating
+		return nil
 	case "is-system-running":
 		fmt.Fprintln(c.out, "running")
 		return nil
