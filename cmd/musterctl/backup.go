@@ -53,7 +53,7 @@ func newBackupCommand(out io.Writer) *cobra.Command {
 			ctx, stop := context.WithCancelCause(cmd.Context())
 			defer stop(nil)
 			if dataDir != "" {
-				limits, err := limitsFor(ctx, place.Dir, percent, forMuster)
+				limits, err := limitsFor(ctx, place.Dir, percent, forMuster, cmd.ErrOrStderr())
 				if err != nil {
 					return err
 				}

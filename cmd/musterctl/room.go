@@ -1,17 +1,18 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"syscall"
 
 	"muster/kvserver/hint"
+	"muster/provision/base/section"
 	"muster/provision/onhost/diskroom"
 	"muster/provision/snapshot"
 )
@@ -47,20 +48,22 @@ func diskSpace(dir string) (diskroom.Disk, error) {
 
 // limitsFor reads the settings of the kubelet each time, because the host may have become a node since the unit
 // was written. The temporary snapshot of a repair needs only the reserve.
-func limitsFor(ctx context.Context, dir string, percent int, temporary bool) (diskLimits, error) {
+func limitsFor(ctx context.Context, dir string, percent int, temporary bool, warnings io.Writer) (diskLimits, error) {
 	if temporary {
 		return diskLimits{}, nil
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return diskLimits{}, fmt.Errorf("create a directory for snapshots: %w", err)
 	}
-	script := `df -Pk "$1" || exit` + "\n" + diskroom.KubeletFunctions + diskroom.EvictionScript + "exit 0"
-	output, err := exec.CommandContext(ctx, "/bin/sh", "-c", script, "sh", dir).Output()
-	if err != nil {
-		return diskLimits{}, fmt.Errorf("read the disk of %s and the limits of the kubelet: %w", dir, err)
+	sections, err := section.RunLocally(ctx, diskroom.KubeletFunctions, diskroom.DiskScript, dir)
+	if err = cmp.Or(err, sections.Get("disk").Err); err != nil {
+		return diskLimits{}, fmt.Errorf("read the disk of %s: %w", dir, err)
 	}
-	disk, _ := diskroom.ParseDisk(string(output)) // a kubelet watches no file system without a size
-	return diskLimits{percent, diskroom.EvictsBelow(string(output), disk)}, nil
+	_, evictsBelow, err := diskroom.ParseDisk(sections)
+	if err != nil { // a backup matters more than the exact threshold
+		fmt.Fprintf(warnings, "warning: the eviction thresholds of the kubelet are unknown: %v\n", err)
+	}
+	return diskLimits{percent, evictsBelow}, nil
 }
 
 // sameDisk is true in doubt.

@@ -1,8 +1,9 @@
 # shellcheck shell=sh
 # Prints the user, and then how that user becomes root, or why not. sudo-rs is only named:
 # PAM counts each of its calls with -n as a wrong password.
-id -un
-[ "$(id -u)" != 0 ] || { echo root; exit; }
+id -un || exit
+uid=$(id -u) || exit
+[ "$uid" != 0 ] || { echo root; exit; }
 problem=
 if command -v sudo >/dev/null 2>&1; then
 	case $(sudo --version 2>&1) in

@@ -17,7 +17,7 @@ func RunLocally(ctx context.Context, functions, script string, args ...string) (
 	cmd.Env = append(os.Environ(), "LC_ALL=C")
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(mark.Input()), &stdout, &stderr
 	if err := cmd.Run(); err != nil {
-		return nil, fmt.Errorf("sh: %w: %s", err, strings.TrimSpace(mark.Strip(stderr.String())))
+		return nil, fmt.Errorf("sh: %w: %s", err, mark.Strip(stderr.String()))
 	}
 	return mark.Parse(stdout.String(), stderr.String()), nil
 }

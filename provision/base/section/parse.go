@@ -14,6 +14,30 @@ func (m Mark) Parse(stdout, stderr string) (all List) {
 		name, subject, _ := strings.Cut(title, " ")
 		all = append(all, Section{Name: name, Subject: subject, Output: output})
 	}
+	failures, _ := m.readErrors(stderr)
+	for _, f := range failures {
+		all = all.withFailure(f.record, f.text)
+	}
+	return all
+}
+
+// Strip returns the standard error of a script that has ended early, without the records and the text of answers.
+func (m Mark) Strip(stderr string) string {
+	failures, rest := m.readErrors(stderr)
+	var lines []string
+	for _, f := range failures {
+		lines = append(lines, f.text...)
+	}
+	return strings.Join(append(lines, rest...), "\n")
+}
+
+type failedRecord struct {
+	record
+	text []string
+}
+
+// readErrors returns the failures, and the lines that belong to no record.
+func (m Mark) readErrors(stderr string) (failures []failedRecord, rest []string) {
 	pieces := strings.Split(stderr, string(m))
 	said := errorText{begins: map[string]int{}}
 	said.add(pieces[0])
@@ -22,20 +46,11 @@ func (m Mark) Parse(stdout, stderr string) (all List) {
 		if r := parseRecord(line); r.expects == begin {
 			said.begins[r.command] = len(said.lines)
 		} else if lines := said.take(r); !r.isAnswer(lines) {
-			all = all.withFailure(r, lines)
+			failures = append(failures, failedRecord{r, lines})
 		}
 		said.add(text)
 	}
-	return all
-}
-
-// Strip returns the standard error of a script without the records, for a script that has ended early.
-func (m Mark) Strip(stderr string) string {
-	pieces := strings.Split(stderr, string(m))
-	for i, piece := range pieces[1:] {
-		_, pieces[i+1], _ = strings.Cut(piece, "\n")
-	}
-	return strings.Join(pieces, "")
+	return failures, said.lines
 }
 
 // record is a line of section_report.

@@ -10,6 +10,7 @@ package section
 import (
 	"crypto/rand"
 	_ "embed"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -42,6 +43,14 @@ type Section struct {
 
 // Text returns the output without the white space around it.
 func (s Section) Text() string { return strings.TrimSpace(s.Output) }
+
+// Status returns the exit status of the command that has failed, or 0.
+func (s Section) Status() int {
+	if failure, ok := errors.AsType[*Failure](s.Err); ok {
+		return failure.Status
+	}
+	return 0
+}
 
 // Lines returns the lines of the output that are not empty, without the white space around them.
 func (s Section) Lines() (lines []string) {
@@ -82,6 +91,16 @@ func (l List) Get(name string) Section {
 		return l[at]
 	}
 	return Section{}
+}
+
+// About returns the sections with a subject.
+func (l List) About(subject string) List {
+	return slices.DeleteFunc(slices.Clone(l), func(s Section) bool { return s.Subject != subject })
+}
+
+// Without returns the sections that have none of the names.
+func (l List) Without(names ...string) List {
+	return slices.DeleteFunc(slices.Clone(l), func(s Section) bool { return slices.Contains(names, s.Name) })
 }
 
 // Has reports whether the script has printed a section with a name.

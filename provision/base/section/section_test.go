@@ -51,7 +51,7 @@ func TestAFailureBeforeTheFirstSectionIsKept(t *testing.T) {
 }
 
 func TestAScriptThatEndsEarlyShowsNoOutput(t *testing.T) {
-	_, err := RunLocally(t.Context(), "", `section a; echo sesame; echo broken >&2; must false || exit 3`)
+	_, err := RunLocally(t.Context(), "", `section a; echo sesame; if_exists cat /missing; echo broken >&2; must false || exit 3`)
 	if want := "sh: exit status 3: broken"; fmt.Sprint(err) != want {
 		t.Errorf("%v, want %s", err, want)
 	}

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"muster/provision/base/section"
+	"muster/provision/internal/host/query"
 	"muster/provision/remote"
 )
 
@@ -50,14 +52,16 @@ func ReadAftermath(ctx context.Context, host *remote.Host, commandID string) (a 
 	limit := host.Limit(aftermathLimit)
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("no answer within %v", limit))
 	defer cancel()
-	result, err := host.Run(ctx, remote.Command{
+	sections, err := query.All(ctx, host, remote.Command{
 		Label: "look for a reboot or restart", Script: aftermathScript, Args: []string{commandID, CommandMark, rebootMark + commandID, CommandVariable},
 	})
-	return parseAftermath(result.Stdout), err
+	return parseAftermath(sections), err
 }
 
-func parseAftermath(output string) (a Aftermath) {
-	a.lines = strings.Split(strings.TrimSpace(output), "\n")
+func parseAftermath(sections section.List) (a Aftermath) {
+	for _, s := range sections {
+		a.lines = append(a.lines, strings.TrimSpace(s.Name+" "+s.Subject))
+	}
 	a.Rebooted, a.AskedForReboot = slices.Contains(a.lines, "rebooted"), slices.Contains(a.lines, "asked")
 	return a
 }
@@ -83,15 +87,17 @@ func UnmarkCommand(ctx context.Context, host *remote.Host, commandID string) err
 // ReadUnfinished names a reboot, job or process that an interrupted exec --rolling has left pending on the host,
 // or a shutdown that has begun for any reason. Otherwise it returns "".
 func ReadUnfinished(ctx context.Context, host *remote.Host) (string, error) {
-	result, err := host.Run(ctx, remote.Command{Label: "look for an earlier command", Script: `[ ! -e "$1" ] || cat "$1"`, Args: []string{CommandMark}})
+	sections, err := query.All(ctx, host, remote.Command{
+		Label: "look for an earlier command", Script: `section mark; if_exists cat "$1"`, Args: []string{CommandMark},
+	})
 	if err != nil {
 		return "", err
 	}
-	if result.Stdout == "" {
+	lines := sections.Get("mark").Lines()
+	if len(lines) == 0 {
 		now, err := ReadAftermath(ctx, host, "none")
 		return now.Pending(now), err
 	}
-	lines := strings.Split(result.Stdout, "\n")
 	now, err := ReadAftermath(ctx, host, lines[0])
 	return now.Pending(Aftermath{lines: lines[1:]}), err
 }

@@ -20,7 +20,10 @@ func TestWhatIsPendingAfterACommand(t *testing.T) {
 		{"logind-silent", "logind-silent", ""},
 		{"logind-silent", "logind-silent\nasked", "asked for a reboot"},
 	} {
-		got := parseAftermath(c.now).Pending(parseAftermath(c.before))
+		parse := func(lines string) Aftermath {
+			return parseAftermath(sectionsOf("§" + strings.ReplaceAll(lines, "\n", "\n§")))
+		}
+		got := parse(c.now).Pending(parse(c.before))
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%+v: got %q", c, got)
 		}

@@ -18,20 +18,14 @@ import (
 //go:embed scripts/backupdir.sh
 var backupDirScript string
 
-var (
-	listedObject = regexp.MustCompile(`(?m)^object (.+)$`)
-	// networkType has the names that stat gives to file systems which several machines can mount.
-	networkType = regexp.MustCompile(`(?m)^type (nfs|smb|cifs|ceph|fuse|gfs|ocfs2|lustre|gpfs|v9fs|afs)`)
-)
+// networkType has the names that stat gives to file systems which several machines can mount.
+var networkType = regexp.MustCompile(`^(nfs|smb|cifs|ceph|fuse|gfs|ocfs2|lustre|gpfs|v9fs|afs)`)
 
-func (h *Host) lookAtBackupDir(ctx context.Context, dir string, objects ...string) (output string, found []string, err error) {
-	output, err = h.run(ctx, remote.Command{
+func (h *Host) lookAtBackupDir(ctx context.Context, dir string, objects ...string) (fileSystem string, found []string, err error) {
+	sections, err := h.run(ctx, remote.Command{
 		Label: "look at " + dir, Script: backupDirScript, Args: append([]string{h.Want.Account.User, dir}, objects...),
 	})
-	for _, line := range listedObject.FindAllStringSubmatch(output, -1) {
-		found = append(found, line[1])
-	}
-	return output, found, err
+	return sections.Get("type").Text(), sections.Named("object").Subjects(), err
 }
 
 // readBackupDirs has each host name its newest object, and then look for those of the others. That writes nothing, and a
@@ -47,8 +41,8 @@ func (c *reader) readBackupDirs(ctx context.Context) {
 		if h.Remote == nil || !usesDir || needRoot(h.Remote) != nil {
 			return
 		}
-		output, newest, err := h.lookAtBackupDir(ctx, dir)
-		to.BackupDir = readingOf(diagnosis.BackupDir{Network: networkType.MatchString(output), Newest: strings.Join(newest, "")}, err)
+		fileSystem, newest, err := h.lookAtBackupDir(ctx, dir)
+		to.BackupDir = readingOf(diagnosis.BackupDir{Network: networkType.MatchString(fileSystem), Newest: strings.Join(newest, "")}, err)
 	})
 	var objects []string
 	for _, h := range c.Hosts {

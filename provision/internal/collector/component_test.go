@@ -12,10 +12,9 @@ import (
 )
 
 func componentIn(starter, line string) (Component, bool) {
-	return componentOf(processesIn([]part{
-		{"pid", "7\n"}, {"counts", ""}, {"starter", starter + "\n"}, {"stat", "7 (a) b) S" + strings.Repeat(" 0", 18) + " 250 0\n"},
-		{"cmdline", strings.ReplaceAll(line, " ", "\x00") + "\x00"}, {"boot", "btime 1000\n"}, {"host network", ""},
-	})[0])
+	return componentOf(processesIn(sectionsOf("§process 7\n§counts 7\n§starter 7\n" + starter +
+		"\n§stat 7\n7 (a) b) S" + strings.Repeat(" 0", 18) + " 250 0\n§cmdline 7\n" + strings.ReplaceAll(line, " ", "\x00") +
+		"\x00§boot 7\nbtime 1000\n§host-network 7\n"))[0])
 }
 
 func TestComponentOfAProcess(t *testing.T) {

@@ -8,10 +8,11 @@ import (
 	"path"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
+	"muster/provision/base/section"
 	"muster/provision/internal/host/desired"
+	"muster/provision/internal/host/query"
 	"muster/provision/remote"
 )
 
@@ -47,11 +48,14 @@ func ReadComponents(ctx context.Context, host *remote.Host) (m ControlPlaneMachi
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("no answer within %v", limit))
 	defer cancel()
 	m.Delivered.Path = desired.KubernetesCert
-	parts, err := readParts(ctx, host, remote.Command{Label: "list the processes of Kubernetes", Functions: printFile, Script: componentsScript, Args: []string{m.Delivered.Path}})
+	sections, err := query.All(ctx, host, remote.Command{
+		Label: "list the processes of Kubernetes", Functions: processFunctions + printFile, Script: componentsScript,
+		Args: []string{m.Delivered.Path},
+	})
 	if err != nil {
 		return m, err
 	}
-	for _, process := range processesIn(parts) {
+	for _, process := range processesIn(sections) {
 		switch p, ok := componentOf(process); {
 		case ok && process.Counts:
 			m.Processes, m.Counted = append(m.Processes, p), append(m.Counted, p.PID)
@@ -59,21 +63,19 @@ func ReadComponents(ctx context.Context, host *remote.Host) (m ControlPlaneMachi
 			m.InEngine = append(m.InEngine, p)
 		}
 	}
-	for _, part := range parts {
-		switch {
-		case part.name == "file":
-			m.Delivered.fill(part.text)
-		case part.name == "pod" && !slices.ContainsFunc(m.Processes, func(p Component) bool { return p.Name == part.text }):
-			m.Processes = append(m.Processes, Component{Name: part.text, Pod: true})
+	m.Delivered.fill(sections.About(m.Delivered.Path))
+	for _, name := range sections.Named("pod").Subjects() {
+		if !slices.ContainsFunc(m.Processes, func(p Component) bool { return p.Name == name }) {
+			m.Processes = append(m.Processes, Component{Name: name, Pod: true})
 		}
 	}
 	return m, readFiles(ctx, host, m.Processes)
 }
 
-func (f *ComponentFile) fill(record string) {
-	changed, text, _ := strings.Cut(record, "\n")
-	if seconds, err := strconv.ParseInt(changed, 10, 64); err == nil {
-		f.Text, f.Changed = text, time.Unix(seconds, 0)
+// fill takes the sections that print_file has printed about a file. They are empty if it is missing.
+func (f *ComponentFile) fill(sections section.List) {
+	if changed := unixTime(sections.Get("changed").Output); !changed.IsZero() {
+		f.Text, f.Changed = sections.Get("certificates").Output, changed
 	}
 }
 
@@ -113,16 +115,16 @@ func readFiles(ctx context.Context, host *remote.Host, all []Component) error {
 	if len(files) == 0 {
 		return nil
 	}
-	parts, err := readParts(ctx, host, remote.Command{
+	sections, err := query.All(ctx, host, remote.Command{
 		Label: "read the certificates of the kube-apiserver", Functions: printFile, Script: filesScript,
 		Args: slices.Concat([]string{strconv.Itoa(len(paths))}, paths, needed),
 	})
-	for i, part := range parts[:min(len(parts), len(files))] {
-		files[i].fill(part.text)
+	for i, file := range files {
+		file.fill(sections.About(paths[i]))
 	}
 	for i, p := range all {
 		for _, file := range p.storeFiles() {
-			if slices.Contains(parts, part{"missing", p.sees(file)}) {
+			if sections.About(p.sees(file)).Has("missing") {
 				all[i].Missing = cmp.Or(all[i].Missing, file)
 			}
 		}
@@ -149,22 +151,19 @@ func (p Component) sees(file string) string {
 
 // wholeScript prints the files, and fails if one of the processes has ended: its files would seem to be missing.
 const wholeScript = `for file in "$@"; do
-	part file
-	[ ! -f "$file" ] || cat "$file" || exit
+	section file "$file"
+	[ ! -f "$file" ] || must cat "$file"
 	process=${file#/proc/}
-	[ -e "/proc/${process%%/*}/comm" ] || exit
+	[ -e "/proc/${process%%/*}/comm" ] || { echo "process ${process%%/*} has ended" >&2; exit 1; }
 done`
 
 // readWhole returns the content of files that can have secrets. The paths are those of Component.sees.
 func readWhole(ctx context.Context, host *remote.Host, label string, paths ...string) (contents []string, err error) {
 	ctx, cancel := within(ctx, host.Limit(componentsLimit))
 	defer cancel()
-	parts, err := readParts(ctx, host, remote.Command{Label: label, Script: wholeScript, Args: paths})
-	for _, p := range parts {
-		contents = append(contents, p.text)
-	}
-	if err == nil && len(contents) != len(paths) {
-		err = fmt.Errorf("%s: %s: the output is incomplete", host.Name(), label)
+	sections, err := query.All(ctx, host, remote.Command{Label: label, Script: wholeScript, Args: paths})
+	for _, s := range sections {
+		contents = append(contents, s.Output)
 	}
 	return contents, err
 }

@@ -10,7 +10,9 @@ import (
 	"strings"
 	"sync"
 
+	"muster/provision/base/section"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/host/query"
 	"muster/provision/remote"
 )
 
@@ -36,26 +38,32 @@ func (o ControlPlane) tryConnections(ctx context.Context, host *remote.Host, p C
 	}
 	limited, cancel := within(ctx, host.Limit(scriptTimeout))
 	defer cancel()
-	parts, err := readParts(limited, host, remote.Command{Label: "connect as the kube-apiserver", Functions: startFilesFunctions, Script: p.startFilesScript(o.pictureOf(a.Machine)) + connectScript, Args: args})
+	const label = "connect as the kube-apiserver"
+	result, err := query.Run(limited, host, remote.Command{
+		Label: label, Functions: startFilesFunctions, Script: p.startFilesScript(o.pictureOf(a.Machine)) + connectScript, Args: args,
+	})
 	if err != nil {
 		return err
 	}
-	said := map[string]string{}
-	for _, part := range parts {
-		said[part.name] = part.text
-		if part.name == "fault" && !slices.Contains(a.Obstacles, part.text) {
-			a.Obstacles = append(a.Obstacles, part.text)
-		} else if part.name == "untried" {
-			a.Untried = append(a.Untried, part.text)
+	for _, s := range result.Named("obstacle", "untried") {
+		switch text := s.Text(); {
+		case s.Err != nil || text == "":
+		case s.Name == "untried":
+			a.Untried = append(a.Untried, text)
+		case !slices.Contains(a.Obstacles, text):
+			a.Obstacles = append(a.Obstacles, text)
 		}
 	}
 	var tries sync.WaitGroup
 	for i := range all {
-		tries.Go(func() { settle(ctx, host, &all[i], said[all[i].Address]) })
+		tries.Go(func() { settle(ctx, host, &all[i], result.About(all[i].Address).Get("handshake")) })
 	}
 	tries.Wait()
 	a.Connections = all
-	return nil
+	if len(a.Obstacles) > 0 { // openssl also fails for the file that an obstacle names
+		return nil
+	}
+	return query.Explain(host.Name(), label, result.Without("handshake").Err())
 }
 
 // storesOf returns each TCP endpoint once that a kube-apiserver has for the cluster.
@@ -73,7 +81,8 @@ func (o ControlPlane) storesOf(p Component, machine string) (all []Store) {
 }
 
 // settle lets sshd connect where openssl is missing, or has not come as far as the certificates.
-func settle(ctx context.Context, host *remote.Host, c *diagnosis.Connection, said string) {
+func settle(ctx context.Context, host *remote.Host, c *diagnosis.Connection, handshake section.Section) {
+	said := handshake.Output
 	c.Step, c.Error = failedStep(said)
 	if c.Step != "" || strings.Contains(said, "HTTP/1.") || strings.Contains(said, "etcdserver") {
 		return
@@ -83,7 +92,7 @@ func settle(ctx context.Context, host *remote.Host, c *diagnosis.Connection, sai
 		return
 	case open.Absent():
 		c.Error = open.Reason()
-	case strings.HasSuffix(strings.TrimSpace(said), "exit status 124"):
+	case handshake.Status() == exitTimedOut:
 		c.Error = "no answer"
 	default: // only SSH may have failed
 		return

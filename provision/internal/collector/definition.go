@@ -7,7 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"muster/provision/base/section"
 	"muster/provision/internal/host/hostdata"
+	"muster/provision/internal/host/query"
 	"muster/provision/remote"
 	"muster/templates"
 )
@@ -25,18 +27,19 @@ type definition struct {
 func readDefinitions(ctx context.Context, host *remote.Host) (all []definition, err error) {
 	ctx, cancel := within(ctx, host.Limit(componentsLimit))
 	defer cancel()
-	parts, err := readParts(ctx, host, remote.Command{Label: "read the units of the kube-apiserver", Functions: hostdata.APIServerUnitsFunction, Script: definitionsScript})
-	for _, p := range parts {
-		all = append(all, parseDefinition(p))
+	sections, err := query.All(ctx, host, remote.Command{
+		Label: "read the units of the kube-apiserver", Functions: hostdata.APIServerUnitsFunction, Script: definitionsScript,
+	})
+	for _, s := range sections.Named("unit", "pod") {
+		all = append(all, parseDefinition(s, sections.About(s.Subject).Get("state").Text()))
 	}
 	return all, err
 }
 
 // parseDefinition leaves the arguments empty if they cannot be known, as with variables or invalid YAML.
-func parseDefinition(p part) (d definition) {
-	title, text, _ := strings.Cut(p.text, "\n")
-	d.place, d.state, _ = strings.Cut(title, " ")
-	d.Name, d.Pod = APIServer, p.name == "pod"
+func parseDefinition(s section.Section, state string) (d definition) {
+	text := s.Output
+	d.place, d.state, d.Name, d.Pod = s.Subject, state, APIServer, s.Name == "pod"
 	if d.Pod {
 		d.args = Manifest{Text: text}.component().args
 	} else if command, _, err := templates.ReadUnit(text); err == nil {

@@ -12,12 +12,12 @@ import (
 	"muster/provision/onhost/diskroom"
 )
 
-// snapshotRoomOf returns nil if the disk of the snapshots is unknown. The output has that of diskroom.EvictionScript.
-func snapshotRoomOf(output string, b *inventory.Backup, disk, ofData diskroom.Disk) *diagnosis.SnapshotRoom {
+// snapshotRoomOf returns nil if the disk of the snapshots is unknown.
+func snapshotRoomOf(eviction diskroom.Eviction, b *inventory.Backup, disk, ofData diskroom.Disk) *diagnosis.SnapshotRoom {
 	if disk.Size == 0 {
 		return nil
 	}
-	room := diskroom.Room{Free: disk.Free, Floor: disk.Floor(diskroom.EvictsBelow(output, disk)), Encrypted: b.Recipient != ""}
+	room := diskroom.Room{Free: disk.Free, Floor: disk.Floor(eviction.Below(disk)), Encrypted: b.Recipient != ""}
 	if disk.Is(ofData) {
 		room.Reserve = disk.Reserve()
 	}
@@ -25,10 +25,10 @@ func snapshotRoomOf(output string, b *inventory.Backup, disk, ofData diskroom.Di
 }
 
 // pressureOf returns those of muster's disks that a kubelet watches, each once.
-func pressureOf(output string, disks map[string]diskroom.Disk, h *Host, snapshotBytes int64) (all []diagnosis.Pressure) {
+func pressureOf(eviction diskroom.Eviction, disks map[string]diskroom.Disk, h *Host, snapshotBytes int64) (all []diagnosis.Pressure) {
 	for _, dir := range slices.Sorted(maps.Keys(disks)) {
 		disk := disks[dir]
-		limit := diskroom.EvictsBelow(output, disk)
+		limit := eviction.Below(disk)
 		if limit == 0 || slices.ContainsFunc(all, func(p diagnosis.Pressure) bool { return p.Disk.Is(disk) }) {
 			continue
 		}

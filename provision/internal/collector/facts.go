@@ -71,7 +71,8 @@ func (c *reader) factsOf(h *Host, owner Owner, unfinished phase.State) (to diagn
 		if client := planning.Addresses(text, h.Want.Member).ClientURL; client == h.Want.Member.ClientURL { // otherwise apply repairs it
 			to.LostAddress = cmp.Or(to.LostAddress, lostAddress(f.Network, client))
 		}
-		to.ImageMissing = unit.IsPod() && !slices.ContainsFunc(f.Images, func(image string) bool { return strings.Contains(text, image) })
+		isListed := slices.ContainsFunc(f.Images, func(image string) bool { return strings.Contains(text, image) })
+		to.ImageMissing = unit.IsPod() && !isListed && f.Failure(actual.CheckImages) == nil
 	}
 
 	to.ClusterID, to.MemberID, to.CA = f.Record.ClusterID, f.Record.MemberID, f.Record.CA
@@ -90,6 +91,18 @@ func (c *reader) factsOf(h *Host, owner Owner, unfinished phase.State) (to diagn
 	to.MissingMount, to.Free, to.DiskBytes = f.MissingMount, f.Free["data"], f.DataDiskBytes
 	c.noteUnfinished(h, unfinished, &to)
 	return to, nil
+}
+
+// failedChecks returns the parts of the facts that are unknown.
+func failedChecks(h *Host) map[string]Reading[bool] {
+	if h.Remote == nil || len(h.Facts.Failed) == 0 {
+		return nil
+	}
+	all := map[string]Reading[bool]{}
+	for _, failed := range h.Facts.Failed {
+		all[string(failed.Check)] = readingOf(false, failed.Err)
+	}
+	return all
 }
 
 // lostAddress returns the IP address in a URL if the host is known not to have it.

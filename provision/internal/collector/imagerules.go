@@ -9,9 +9,7 @@ import (
 
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/etcd/etcdconfig"
-	"muster/provision/internal/host/hostdata"
 	"muster/provision/internal/host/image"
-	"muster/templates/shellword"
 )
 
 // imageRulesFunctions have image_rules IMAGE. It prints the configuration of the kubelet, and the two files in which
@@ -20,13 +18,13 @@ import (
 //go:embed scripts/imagerules.sh
 var imageRulesFunctions string
 
-// imageRulesScript is empty for a member without an image.
+// imageRulesScript is empty for a member without an image. It needs hostdata.ImageFunctions.
 func imageRulesScript(h *Host) string {
 	pod, err := etcdconfig.OfManifest(h.Facts.Files[h.unit().Path].Text)
 	if !h.unit().IsPod() || err != nil {
 		return ""
 	}
-	return hostdata.ImageFunctions + imageRulesFunctions + shellword.Join("image_rules", pod.Image) + "\n"
+	return imageRulesFunctions + scriptLine("image_rules", pod.Image) + "\n"
 }
 
 // imageBarOf returns why a kubelet would ask a registry before it starts the image, which no registry has. Later

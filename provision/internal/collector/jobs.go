@@ -20,6 +20,6 @@ func ReadJobs(ctx context.Context, h Host, dataDir, unit string) Reading[[]strin
 	if unit != "" {
 		pattern += "|systemctl .*" + regexp.QuoteMeta(strings.TrimSuffix(unit, ".service"))
 	}
-	out, err := h.run(ctx, remote.Command{Label: "look for jobs that use etcd", Script: jobsScript, Args: []string{pattern}})
-	return readingOf(strings.FieldsFunc(out, func(r rune) bool { return r == '\n' }), err)
+	jobs, err := h.run(ctx, remote.Command{Label: "look for jobs that use etcd", Script: jobsScript, Args: []string{pattern}})
+	return readingOf(jobs.Subjects(), err)
 }

@@ -2,21 +2,19 @@ package collector
 
 import (
 	"context"
+	_ "embed"
+	"errors"
 	"net"
 	"strings"
 
+	"muster/provision/base/section"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/host/query"
 	"muster/provision/remote"
 )
 
-// routeScript prints the route to the name or address $1, and the neighbour that is its first hop.
-const routeScript = `command -v ip >/dev/null || exit 0
-case $1 in *:*) ;; *[a-z]*) set -- $(timeout 3 getent ahosts "$1" | head -n 1) ;; esac
-[ -n "${1-}" ] || exit 0
-route=$(ip route get "$1" 2>&1 | head -n 1)
-printf '%s\n' "$route"
-case $route in *" via "*) set -- ${route#* via } ;; esac
-case $route in *" dev "*) set -- "$1" ${route#* dev }; ip neigh show "$1" dev "$2" ;; esac`
+//go:embed scripts/route.sh
+var routeScript string
 
 // readRoute asks the kernel of a machine about an address, as HOST:PORT. The owner of the address may be nil.
 // The answer only adds to a fault, so it is empty if it cannot be read.
@@ -27,21 +25,26 @@ func readRoute(ctx context.Context, from *remote.Host, address string, owner *re
 	if err != nil {
 		return diagnosis.Route{}
 	}
-	result, err := from.Run(ctx, remote.Command{Label: "read the route to " + name, Script: routeScript, Args: []string{name}, AsLogin: true})
+	result, err := query.Run(ctx, from, remote.Command{
+		Label: "read the route to " + name, Script: routeScript, Args: []string{name}, AsLogin: true,
+	})
 	if err != nil {
 		return diagnosis.Route{}
 	}
-	r := parseRoute(result.Stdout)
+	r := parseRoute(result.List)
 	r.IsOwn = r.IsOwn && owner != nil && owner != from && !net.ParseIP(name).IsLoopback()
 	if r.MAC != "" && r.Via == "" && owner != nil {
-		links, err := owner.Run(ctx, remote.Command{Label: "list the interfaces", Script: "ip -o link show", AsLogin: true})
-		r.ForeignMAC = err == nil && !strings.Contains(links.Stdout, r.MAC)
+		links, err := query.All(ctx, owner, remote.Command{
+			Label: "list the interfaces", Script: "section links; must ip -o link show", AsLogin: true,
+		})
+		r.ForeignMAC = err == nil && !strings.Contains(links.Get("links").Output, r.MAC)
 	}
 	return r
 }
 
-func parseRoute(output string) diagnosis.Route {
-	route, neighbour, _ := strings.Cut(strings.TrimSpace(output), "\n")
+func parseRoute(sections section.List) diagnosis.Route {
+	route, _, _ := strings.Cut(sections.Get("route").Output, "\n")
+	neighbour := sections.Get("neighbour").Text()
 	after := func(line, key string) string {
 		_, rest, _ := strings.Cut(line, " "+key+" ")
 		value, _, _ := strings.Cut(rest, " ")
@@ -51,6 +54,8 @@ func parseRoute(output string) diagnosis.Route {
 		Device: after(route, "dev"), Via: after(route, "via"), Source: after(route, "src"), MAC: after(neighbour, "lladdr"),
 		IsOwn: strings.HasPrefix(route, "local "), Silent: strings.Contains(neighbour, "FAILED") || strings.Contains(neighbour, "INCOMPLETE"),
 	}
-	_, r.Error, _ = strings.Cut(route, "RTNETLINK answers: ")
+	if failure, ok := errors.AsType[*section.Failure](sections.Get("route").Err); ok { // that is how the kernel denies a route
+		_, r.Error, _ = strings.Cut(failure.Text, "RTNETLINK answers: ")
+	}
 	return r
 }

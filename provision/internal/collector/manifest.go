@@ -9,6 +9,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"muster/provision/internal/host/query"
 	"muster/provision/remote"
 )
 
@@ -19,16 +20,15 @@ type Manifest struct {
 
 // manifestsScript omits the files that the kubelet ignores, which begin with a dot.
 const manifestsScript = `for file in /etc/kubernetes/manifests/*; do
-	if [ -f "$file" ] && grep -qF -e --` + serversFlag + ` "$file"; then part manifest; printf '%s\n' "$file"; cat "$file" || exit; fi
+	if [ -f "$file" ] && answers 1,2 grep -qsF -e --` + serversFlag + ` "$file"; then section manifest "$file"; must cat "$file"; fi
 done`
 
 func readManifests(ctx context.Context, host *remote.Host) (all []Manifest, err error) {
 	ctx, cancel := within(ctx, host.Limit(componentsLimit))
 	defer cancel()
-	parts, err := readParts(ctx, host, remote.Command{Label: "read the manifest of the kube-apiserver", Script: manifestsScript})
-	for _, p := range parts {
-		file, text, _ := strings.Cut(p.text, "\n")
-		all = append(all, Manifest{file, text})
+	sections, err := query.All(ctx, host, remote.Command{Label: "read the manifest of the kube-apiserver", Script: manifestsScript})
+	for _, s := range sections {
+		all = append(all, Manifest{s.Subject, s.Output})
 	}
 	return all, err
 }

@@ -1,19 +1,16 @@
 package collector
 
 import (
-	"context"
-	"crypto/rand"
 	_ "embed"
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 	"time"
 	"unicode"
 
+	"muster/provision/base/section"
 	"muster/provision/internal/etcd/etcdconfig"
 	"muster/provision/internal/host/hostdata"
-	"muster/provision/remote"
 )
 
 // Process is an etcd, or a part of Kubernetes' control plane, that runs on a host.
@@ -43,50 +40,22 @@ type Process struct {
 	Transient bool
 }
 
-// processFunctions print parts. Each begins with the mark, which no process can know, and a line with its name.
+// processFunctions print sections whose subject is the ID of a process.
 //
 //	print_process DIR NAME    fails for a process of which only the ID and the name are printed
+//	print_command DIR         its command line and its start
 var processFunctions = hostdata.StarterFunctions + processSource
 
 //go:embed scripts/process.sh
 var processSource string
 
-// part is a named piece of the output of a script.
-type part struct{ name, text string }
-
-// readParts runs a script that has processFunctions. Its output can have secrets, so the error omits it.
-func readParts(ctx context.Context, host *remote.Host, c remote.Command) (parts []part, err error) {
-	mark := rand.Text()
-	c.Functions, c.Script, c.Stdin = processFunctions+c.Functions, "read -r mark\n"+c.Script, strings.NewReader(mark+"\n")
-	result, err := host.Run(ctx, c)
-	if failed := new(remote.CommandError); errors.As(err, &failed) {
-		failed.Stdout = ""
-	}
-	if err != nil {
-		return nil, err
-	}
-	if result.Lost > 0 {
-		return nil, fmt.Errorf("%s: %s: the output is too long", host.Name(), c.Label)
-	}
-	for _, text := range strings.Split(result.Stdout, mark)[1:] {
-		name, text, _ := strings.Cut(text, "\n")
-		parts = append(parts, part{name, text})
-	}
-	return parts, nil
-}
-
 // processesIn leaves out those that have ended while they were read.
-func processesIn(parts []part) (all []Process) {
-	var records []map[string]string
-	for _, p := range parts {
-		if p.name == "pid" {
-			records = append(records, map[string]string{})
+func processesIn(sections section.List) (all []Process) {
+	for _, pid := range sections.Named("process").Subjects() {
+		fields := map[string]string{"pid": pid}
+		for _, s := range sections.About(pid) {
+			fields[s.Name] = strings.TrimSuffix(s.Output, "\n")
 		}
-		if len(records) > 0 {
-			records[len(records)-1][p.name] = strings.TrimSuffix(p.text, "\n")
-		}
-	}
-	for _, fields := range records {
 		if fields["starter"] == "" || fields["cmdline"] != "" {
 			all = append(all, parseProcess(fields))
 		}
@@ -97,13 +66,13 @@ func processesIn(parts []part) (all []Process) {
 func parseProcess(fields map[string]string) Process {
 	words := wordsIn(fields["cmdline"])
 	p := Process{
-		PID: fields["pid"], Name: oneLine(fields["name"]), Started: startOf(fields["stat"], fields["boot"]),
+		PID: fields["pid"], Name: oneLine(fields["process"]), Started: startOf(fields["stat"], fields["boot"]),
 		Program: oneLine(strings.TrimSuffix(fields["exe"], " (deleted)")), WorkingDir: oneLine(fields["cwd"]),
 		Command: words[0], Arguments: words[1:], Flags: etcdconfig.Of(words[1:], wordsIn(fields["environ"])),
-		UnitText: fields["unit text"], BoundBy: strings.Fields(fields["bound by"]), Transient: fields["transient"] == "yes",
+		UnitText: fields["unit-text"], BoundBy: strings.Fields(fields["bound-by"]), Transient: fields["transient"] == "yes",
 	}
 	_, p.Counts = fields["counts"]
-	_, p.HostNetwork = fields["host network"]
+	_, p.HostNetwork = fields["host-network"]
 	switch kind, name, _ := strings.Cut(fields["starter"], " "); kind {
 	case hostdata.ByUnit:
 		p.Unit = name

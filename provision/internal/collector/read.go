@@ -105,7 +105,9 @@ func Read(ctx context.Context, s Target, o Options) (_ *Result, serving []desire
 		machines, configs = readAPIServers(ctx, ControlPlane{Cluster: s.Cluster, PKI: o.PKI, IsCopy: o.IsCopy}, s.Callers)
 	})
 	owner, unfinished := s.owner(c.Ledger.OrZero()), s.Phase()
-	c.each(func(h *Host, to *diagnosis.Host) { to.Facts = readingOf(c.factsOf(h, owner, unfinished)) })
+	c.each(func(h *Host, to *diagnosis.Host) {
+		to.Facts, to.FailedChecks = readingOf(c.factsOf(h, owner, unfinished)), failedChecks(h)
+	})
 	c.each(func(h *Host, to *diagnosis.Host) {
 		if earlier := o.Earlier.Of(h.Name); earlier.Name != "" && h.Remote != nil {
 			if *to = *earlier; to.UploadStatus.Asked() { // only an inspection looks at the location

@@ -15,6 +15,7 @@ import (
 
 	"muster/provision/base/reading"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/host/actual"
 	"muster/provision/remote"
 )
 
@@ -43,7 +44,7 @@ func readingOf[T any](value T, err error) Reading[T] {
 	if isDenial(err) {
 		causes = append(causes, diagnosis.Denied)
 	}
-	if _, is := errors.AsType[*remote.CommandError](err); is {
+	if isOfCommand(err) {
 		causes = append(causes, diagnosis.CommandFailed)
 	}
 	if key, is := errors.AsType[*remote.HostKeyError](err); is && !key.Unknown {
@@ -56,6 +57,13 @@ func readingOf[T any](value T, err error) Reading[T] {
 		err = &diagnosis.LoginError{NoLogin: noLogin(unreached), Err: err}
 	}
 	return reading.Without[T](reading.Because(err, causes...))
+}
+
+// isOfCommand reports the error of a host that has answered.
+func isOfCommand(err error) bool {
+	_, ofScript := errors.AsType[*remote.CommandError](err)
+	_, ofCheck := errors.AsType[actual.UnreadError](err)
+	return ofScript || ofCheck
 }
 
 func isTimeout(err error) bool {

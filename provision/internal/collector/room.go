@@ -11,7 +11,9 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"muster/provision/base/section"
 	"muster/provision/internal/etcd/etcdconfig"
+	"muster/provision/internal/host/query"
 	"muster/provision/remote"
 )
 
@@ -96,23 +98,26 @@ type PodRequests struct {
 func ReadRoom(ctx context.Context, host *remote.Host, node Node) (Room, error) {
 	ctx, cancel := within(ctx, host.Limit(componentsLimit))
 	defer cancel()
-	parts, err := readParts(ctx, host, remote.Command{
+	result, err := query.Run(ctx, host, remote.Command{
 		Label: "read the size and the pods of the node", Script: roomScript, Args: []string{node.Name, podsTemplate},
 	})
 	if err != nil {
 		return Room{}, err
 	}
-	return parseRoom(parts)
+	return parseRoom(result.List)
 }
 
-func parseRoom(parts []part) (Room, error) {
+func parseRoom(sections section.List) (Room, error) {
 	texts := map[string]string{}
-	for _, p := range parts {
-		texts[p.name] = strings.TrimSpace(p.text)
+	for _, s := range sections {
+		texts[s.Name] = s.Text()
 	}
-	if _, answered := texts["pods"]; !answered {
-		if failure := texts["failure"]; texts["traces"] != "" {
-			return Room{}, errors.New("kubectl has failed: " + failure[strings.LastIndex(failure, "\n")+1:])
+	if failure := sections.Named("allocatable", "pods").Err(); failure != nil {
+		if texts["traces"] != "" {
+			return Room{}, failure
+		}
+		if err := sections.Named("traces", "cpus", "memory").Err(); err != nil {
+			return Room{}, err
 		}
 		machine := etcdconfig.Quantities{CPU: texts["cpus"]}
 		if words := strings.Fields(texts["memory"]); len(words) == 3 {

@@ -7,6 +7,8 @@ import (
 	"text/template"
 
 	"gopkg.in/yaml.v3"
+
+	"muster/provision/base/section"
 )
 
 const podsOfANode = `items:
@@ -34,22 +36,23 @@ func TestRoomOfANode(t *testing.T) {
 	if err := template.Must(template.New("").Parse(podsTemplate)).Execute(&pods, list); err != nil {
 		t.Fatal(err)
 	}
-	size, failure := part{"allocatable", `{"cpu":"3","memory":"4Ki"}`}, part{"failure", "a log line\nconnection refused\n"}
+	size := section.Section{Name: "allocatable", Output: `{"cpu":"3","memory":"4Ki"}`}
+	failure := section.Section{Name: "allocatable", Err: &section.Failure{Command: "kubectl", Status: 1, Text: "connection refused"}}
 	for name, c := range map[string]struct {
-		parts []part
+		parts section.List
 		want  string
 	}{
 		"pods": {
-			[]part{size, {"pods", pods.String()}},
+			section.List{size, {Name: "pods", Output: pods.String()}},
 			"{{3000 4096} [{a/plain {1100 1024}} {a/init {550 3072}} {a/whole {210 0}} {a/shrinking {300 0}}]} <nil>",
 		},
-		"no pods":           {[]part{size, {"pods", "\n"}}, "{{3000 4096} []} <nil>"},
-		"before Kubernetes": {[]part{{"traces", ""}, failure}, "{{4000 8192} []} <nil>"},
-		"no answer":         {[]part{{"traces", "a_b_1-2-3-4-5\n"}, failure}, "kubectl has failed: connection refused"},
-		"no size":           {[]part{{"allocatable", "{}"}, {"pods", ""}}, "has not told Kubernetes its size"},
-		"other output":      {[]part{size, {"pods", "text"}}, "read the output of kubectl"},
+		"no pods":           {section.List{size, {Name: "pods", Output: "\n"}}, "{{3000 4096} []} <nil>"},
+		"before Kubernetes": {section.List{{Name: "traces", Output: ""}, failure}, "{{4000 8192} []} <nil>"},
+		"no answer":         {section.List{{Name: "traces", Output: "a_b_1-2-3-4-5\n"}, failure}, "status 1: connection refused"},
+		"no size":           {section.List{{Name: "allocatable", Output: "{}"}, {Name: "pods", Output: ""}}, "has not told Kubernetes its size"},
+		"other output":      {section.List{size, {Name: "pods", Output: "text"}}, "read the output of kubectl"},
 	} {
-		room, err := parseRoom(append(c.parts, part{"cpus", "4\n"}, part{"memory", "MemTotal: 8 kB\n"}))
+		room, err := parseRoom(append(c.parts, sectionsOf("§cpus\n4\n§memory\nMemTotal: 8 kB\n")...))
 		if got := fmt.Sprint(room, err); !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)
 		}

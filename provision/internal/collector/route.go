@@ -14,7 +14,9 @@ import (
 	"strings"
 	"time"
 
+	"muster/provision/base/section"
 	"muster/provision/internal/etcd/connpool"
+	"muster/provision/internal/host/query"
 	"muster/provision/remote"
 )
 
@@ -185,9 +187,16 @@ func decoded[T any](body []byte, err error) Reading[T] {
 }
 
 // run returns the output of a script that only reads.
-func (h *Host) run(ctx context.Context, c remote.Command) (string, error) {
+func (h *Host) run(ctx context.Context, c remote.Command) (section.List, error) {
 	ctx, cancel := within(ctx, h.Remote.Limit(scriptTimeout))
 	defer cancel()
-	result, err := h.Remote.Run(ctx, c)
-	return result.Stdout, err
+	return query.All(ctx, h.Remote, c)
+}
+
+// runParts is run for a script whose sections can fail one by one.
+func (h *Host) runParts(ctx context.Context, c remote.Command) (section.List, error) {
+	ctx, cancel := within(ctx, h.Remote.Limit(scriptTimeout))
+	defer cancel()
+	result, err := query.Run(ctx, h.Remote, c)
+	return result.List, err
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"muster/provision/internal/etcd/etcdconfig"
+	"muster/provision/internal/host/query"
 	"muster/provision/remote"
 )
 
@@ -26,16 +27,16 @@ var runningScript string
 func ReadRunning(ctx context.Context, h Host) Reading[Running] {
 	ctx, cancel := within(ctx, h.Remote.Limit(scriptTimeout))
 	defer cancel()
-	parts, err := readParts(ctx, h.Remote, remote.Command{Label: "look for a running etcd", Script: runningScript})
+	sections, err := query.All(ctx, h.Remote, remote.Command{
+		Label: "look for a running etcd", Functions: processFunctions, Script: runningScript,
+	})
 	r := Running{Pods: map[string]*etcdconfig.Pod{}}
-	for _, p := range parts {
-		if file, text, _ := strings.Cut(p.text, "\n"); p.name == "manifest" {
-			if pod, err := etcdconfig.OfManifest(text); err == nil { // the others run no etcd
-				r.Pods[file] = pod
-			}
+	for _, s := range sections.Named("manifest") {
+		if pod, err := etcdconfig.OfManifest(s.Output); err == nil { // the others run no etcd
+			r.Pods[s.Subject] = pod
 		}
 	}
-	for _, p := range processesIn(parts) {
+	for _, p := range processesIn(sections) {
 		switch {
 		case strings.HasPrefix(p.Name, "kube-"):
 			if p.Counts && p.HostNetwork {

@@ -17,7 +17,8 @@ import (
 const sentScript = `file=$1
 [ -e "$file" ] || file=$2
 shift 2
-if [ $# -gt 0 ] && [ -x "$1" ]; then "$@"; elif [ -e "$file" ]; then cat "$file"; fi`
+section sent
+if [ $# -gt 0 ] && [ -x "$1" ]; then must "$@"; else if_exists cat "$file"; fi`
 
 // lookCommand has the sender list the location with the settings that are installed. It is empty if none are.
 func lookCommand(h Host) ([]string, error) {
@@ -49,8 +50,8 @@ func ReadSent(ctx context.Context, cluster *inventory.Cluster, h Host, looks boo
 		}
 		args = append(args, command...)
 	}
-	text, err := h.run(ctx, remote.Command{Label: "read " + file, Script: sentScript, Args: args})
-	if err == nil && text != "" {
+	sections, err := h.run(ctx, remote.Command{Label: "read " + file, Script: sentScript, Args: args})
+	if text := sections.Get("sent").Text(); err == nil && text != "" {
 		if err = json.Unmarshal([]byte(text), &sent); err != nil {
 			err = fmt.Errorf("%s: %w", file, err)
 		}

@@ -12,11 +12,13 @@ import (
 	"strings"
 
 	"muster/kvserver/report"
-	"muster/provision/base/reading"
+	"muster/provision/base/section"
 	"muster/provision/hint"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/etcd/etcdconfig"
 	"muster/provision/internal/host/desired"
+	"muster/provision/internal/host/hostdata"
+	"muster/provision/internal/host/query"
 	"muster/provision/inventory"
 	"muster/provision/onhost/diskroom"
 	"muster/provision/remote"
@@ -29,10 +31,8 @@ type settings struct {
 	command, variables []string
 }
 
-// settingsScript prints the command line of the process $2, and the drop-ins and Restart= of the unit $1.
-//
 //go:embed scripts/settings.sh
-var settingsScript string
+var settingsFunction string
 
 // readSettings also fills the readings that share its session.
 func readSettings(ctx context.Context, cluster *inventory.Cluster, h *Host, to *diagnosis.Host) (diagnosis.Settings, error) {
@@ -45,27 +45,32 @@ func readSettings(ctx context.Context, cluster *inventory.Cluster, h *Host, to *
 	if err != nil {
 		return diagnosis.Settings{}, hint.Add(err, "run muster apply to write it again")
 	}
-	args := append([]string{name, h.mainPID()}, surroundingsArgs(h, installed)...)
 	next := installed
 	if live, _, err := templates.ReadPod(h.Facts.Files[unit.Manifest].Text); err == nil {
 		next = live
 	}
-	out, err := h.run(ctx, remote.Command{
-		Label: "read the settings of the member", Functions: tryStartFunction + listFunction + diskroom.KubeletFunctions, Args: args,
-		Script: trialScript(h, next) + imageRulesScript(h) + diskroom.EvictionScript + listScript(cluster, h) + surroundingsScript +
-			settingsScript,
+	kubelet := diskroom.KubeletFunctions
+	if unit.IsPod() {
+		kubelet = hostdata.ImageFunctions
+	}
+	sections, err := h.runParts(ctx, remote.Command{
+		Label: "read the settings of the member", Functions: tryStartFunction + listFunction + environmentFunctions + settingsFunction + kubelet,
+		Script: trialScript(h, next) + listScript(cluster, h) + environmentScript(h, installed) + scriptLine("print_settings", h.mainPID(), name),
 	})
 	if err != nil {
 		return diagnosis.Settings{}, err
 	}
-	tried, out, _ := strings.Cut(out, endOfTrial)
-	to.StartCheck = trialOf(tried)
-	around, out, _ := strings.Cut(out, endOfSurroundings)
+	snapshots, bytes := snapshotsIn(sections, cluster, h)
+	to.LaterScheduled, to.Environment = snapshots, readingOf(parseEnvironment(sections, cluster.Backup, h, bytes))
+	if err := sections.Named("cmdline", "drop-in", "restart").Err(); err != nil { // a drop-in may change the start, too
+		return diagnosis.Settings{}, query.WithHint(h.Name, err)
+	}
+	to.StartCheck = trialOf(sections)
 	wanted, _, err := parse(string(h.Want.Files[slices.IndexFunc(h.Want.Files, func(f desired.File) bool { return f.Path == unit.Path })].Content))
 	if err != nil {
 		return diagnosis.Settings{}, err
 	}
-	s, err := compareSettings(out, installed, wanted, h.Facts.Record.Release == report.Release())
+	s, err := compareSettings(sections, installed, wanted, h.Facts.Record.Release == report.Release())
 	if err != nil {
 		return s.Settings, err
 	}
@@ -76,8 +81,6 @@ func readSettings(ctx context.Context, cluster *inventory.Cluster, h *Host, to *
 		to.StartCheck = retryStart(ctx, h, next, s.variables)
 	}
 	s.Edited, s.Stale = isEdited(next, wanted), s.Stale && !unit.IsPod()
-	snapshots, bytes := snapshotsIn(around, cluster, h)
-	to.LaterScheduled, to.Environment = snapshots, reading.Value(parseSurroundings(around, cluster.Backup, h, bytes))
 	err = s.findOtherData(ctx, h)
 	return s.Settings, err
 }
@@ -91,26 +94,25 @@ func (s *settings) findOtherData(ctx context.Context, h *Host) error {
 			s.DataDir = pod.OnHost(pod.Flags["data-dir"])
 		}
 	}
-	var filled string
+	var found section.List
 	var err error
 	if dir := path.Clean(s.DataDir); path.IsAbs(dir) && dir != h.Want.Member.DataDir && dir != h.Facts.Record.DataDir {
-		filled, err = h.run(ctx, remote.Command{Label: "look at " + dir, Script: `[ ! -e "$1/member" ] || echo yes`, Args: []string{dir}})
+		found, err = h.run(ctx, remote.Command{Label: "look at " + dir, Script: `[ ! -e "$1/member" ] || section data`, Args: []string{dir}})
 	}
-	if filled == "" {
+	if !found.Has("data") {
 		s.DataDir, s.DataDirFile = "", ""
 	}
 	return err
 }
 
-// compareSettings reads the output of settingsScript. Another release of muster sets other flags by
+// compareSettings reads the sections of print_settings. Another release of muster sets other flags by
 // itself, so the flags of its unit count only as far as both have them.
-func compareSettings(output string, installed, wanted []string, sameRelease bool) (s settings, err error) {
-	output, s.Restart, _ = strings.Cut(output, "\nmuster restart ")
-	parts := strings.Split(output, "\nmuster drop-in ")
+func compareSettings(sections section.List, installed, wanted []string, sameRelease bool) (s settings, err error) {
+	s.Restart = sections.Get("restart").Subject
 	var variables []string
 	var override, variablesFile string
-	for _, part := range parts[1:] {
-		file, text, _ := strings.Cut(part, "\n")
+	for _, dropIn := range sections.Named("drop-in") {
+		file, text := dropIn.Subject, dropIn.Output
 		command, settings, err := templates.ReadUnit(text + "\n")
 		if err != nil {
 			return s, fmt.Errorf("%s: %w", file, err)
@@ -131,7 +133,8 @@ func compareSettings(output string, installed, wanted []string, sameRelease bool
 		}
 	}
 	inEffect := installed
-	if running := strings.Split(strings.TrimSuffix(parts[0], "\x00"), "\x00"); len(installed) > 0 && running[0] == installed[0] && override == "" {
+	running := strings.Split(strings.TrimSuffix(sections.Get("cmdline").Output, "\x00"), "\x00")
+	if len(installed) > 0 && running[0] == installed[0] && override == "" {
 		inEffect, s.Stale = running, len(differences(running, installed, true)) > 0
 	}
 	s.DataDir, s.DataDirFile = flagsOf(inEffect)["--data-dir"], override

@@ -7,7 +7,7 @@ import (
 )
 
 func TestSettingsInEffect(t *testing.T) {
-	const unit, dropIn = "/bin/musterd --quota 2 --strict", "\nmuster drop-in o.conf\n[Service]\n"
+	const unit, dropIn = "/bin/musterd --quota 2 --strict", "§drop-in o.conf\n[Service]\n"
 	for name, c := range map[string]struct{ running, dropIns, wanted, want string }{
 		"the same":           {unit, "", "/bin/musterd --quota=2 --strict --initial-cluster-state new", "{{[]  false} false}"},
 		"stopped":            {"", "", unit, "{{[]  false} false}"},
@@ -18,7 +18,8 @@ func TestSettingsInEffect(t *testing.T) {
 		"a variable":         {unit, dropIn + "Environment=ETCD_AUTH_TOKEN=secret", unit, "{{[ETCD_AUTH_TOKEN is set] o.conf false} false}"},
 		"a deleted override": {"/bin/musterd --quota 4 --strict", "", unit, "{{[--quota is 4 instead of 2]  false} true}"},
 	} {
-		s, err := compareSettings(strings.ReplaceAll(c.running, " ", "\x00")+c.dropIns, strings.Fields(unit), strings.Fields(c.wanted), true)
+		sections := sectionsOf("§cmdline\n" + strings.ReplaceAll(c.running, " ", "\x00") + c.dropIns)
+		s, err := compareSettings(sections, strings.Fields(unit), strings.Fields(c.wanted), true)
 		if got := fmt.Sprintf("{{%v %s %t} %t}", s.Differences, s.DropIn, s.Defeats, s.Stale); got != c.want || err != nil {
 			t.Errorf("%s: got %s, %v; want %s", name, got, err, c.want)
 		}

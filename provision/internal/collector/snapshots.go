@@ -1,22 +1,22 @@
 package collector
 
 import (
+	"cmp"
 	"context"
 	_ "embed"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"path"
 	"strings"
 	"time"
 
-	"muster/provision/hint"
+	"muster/provision/base/section"
 	"muster/provision/internal/catalog"
 	"muster/provision/internal/host/hostdata"
+	"muster/provision/internal/host/query"
 	"muster/provision/inventory"
 	"muster/provision/remote"
 	"muster/provision/snapshot"
-	"muster/templates/shellword"
 )
 
 // listFunction is the only script that lists the snapshots on a host.
@@ -54,22 +54,19 @@ func ListSnapshotFiles(ctx context.Context, host *remote.Host, cluster string, d
 	}
 	ctx, cancel := within(ctx, host.Limit(scriptTimeout)) // a file server may hang
 	defer cancel()
-	result, err := host.Run(ctx, remote.Command{
-		Label: "list the scheduled snapshots", Functions: listFunction, Script: `list_snapshots "$@"`, Args: append([]string{cluster}, dirs...),
+	const label = "list the scheduled snapshots"
+	result, err := query.Run(ctx, host, remote.Command{
+		Label: label, Functions: listFunction, Script: `list_snapshots "$@"`, Args: append([]string{cluster}, dirs...),
 	})
-	return parseSnapshotFiles(result.Stdout), err
+	files, unread := parseSnapshotFiles(result.List)
+	return files, cmp.Or(err, query.Explain(host.Name(), label, unread))
 }
 
-// parseSnapshotFiles skips the output of other scripts in the same session.
-func parseSnapshotFiles(output string) (files []SnapshotFile) {
+// parseSnapshotFiles skips the sections of other scripts in the same session. With an error the list is incomplete.
+func parseSnapshotFiles(sections section.List) (files []SnapshotFile, err error) {
 	manifests := map[string]*snapshot.Manifest{}
-	for _, part := range strings.Split(output, "\nmuster ")[1:] {
-		title, text, _ := strings.Cut(part, "\n")
-		name, isFile := strings.CutPrefix(title, "file ")
-		if !isFile {
-			continue
-		}
-		f := SnapshotFile{Path: path.Clean(name)}
+	for _, s := range sections.Named("snapshot-file") {
+		f, text := SnapshotFile{Path: path.Clean(s.Subject)}, s.Output
 		var seconds int64
 		if _, err := fmt.Sscan(text, &f.Size, &seconds); err == nil {
 			f.Written = time.Unix(seconds, 0)
@@ -84,7 +81,7 @@ func parseSnapshotFiles(output string) (files []SnapshotFile) {
 	for i, f := range files {
 		files[i].Manifest = manifests[strings.TrimSuffix(f.Path, ".json")]
 	}
-	return files
+	return files, sections.Named("snapshot-directories", "snapshot-file").Err()
 }
 
 // entriesOf returns the complete snapshots of a cluster.
@@ -120,21 +117,17 @@ func ReadSnapshots(ctx context.Context, cluster *inventory.Cluster, h Host) Read
 	return readingOf(entriesOf(files, h.Name, cluster.Name), err)
 }
 
-const unlisted = "\nmuster unlisted\n"
-
-// listScript is ReadSnapshots as a part of another script, which a failure does not end.
+// listScript is ReadSnapshots as a part of another script.
 func listScript(cluster *inventory.Cluster, h *Host) string {
-	command := shellword.Join(append([]string{"list_snapshots", cluster.Name}, h.snapshotDirs()...)...)
-	return "\n" + command + " 2>/dev/null || printf '" + unlisted + "'\n"
+	return scriptLine(append([]string{"list_snapshots", cluster.Name}, h.snapshotDirs()...)...) + "\n"
 }
 
-// snapshotsIn returns the snapshots in the output of listScript, and the bytes of the scheduled ones.
-func snapshotsIn(output string, cluster *inventory.Cluster, h *Host) (_ Reading[[]catalog.Entry], bytes int64) {
-	if strings.Contains(output, unlisted) {
-		err := hint.Add(errors.New("a snapshot directory cannot be read"), "run muster backup list, which names the cause")
-		return readingOf[[]catalog.Entry](nil, err), 0
+// snapshotsIn returns the snapshots in the sections of listScript, and the bytes of the scheduled ones.
+func snapshotsIn(sections section.List, cluster *inventory.Cluster, h *Host) (_ Reading[[]catalog.Entry], bytes int64) {
+	files, err := parseSnapshotFiles(sections)
+	if err != nil {
+		return readingOf[[]catalog.Entry](nil, query.WithHint(h.Name, err)), 0
 	}
-	files := parseSnapshotFiles(output)
 	for _, f := range files {
 		if f.IsScheduled(cluster.Name) && !f.isAutomatic() {
 			bytes += f.Size

@@ -18,9 +18,9 @@ func TestListSnapshots(t *testing.T) {
 	} {
 		writeFile(t, filepath.Join(dir, name), text)
 	}
-	files := parseSnapshotFiles(shell(t, listFunction+`list_snapshots "$@"`, "prod", "/no/directory", dir))
+	files, err := parseSnapshotFiles(shell(t, listFunction+`list_snapshots "$@"`, "prod", "/no/directory", dir))
 	entries := entriesOf(files, "h", "prod")
-	if len(files) != 10 || len(entries) != 1 {
+	if err != nil || len(files) != 10 || len(entries) != 1 {
 		t.Fatalf("the entries are %+v, of the files %+v", entries, files)
 	}
 	if e := entries[0]; e.Name != "h:"+filepath.Join(dir, stem+"1.db") || e.Cluster != "a" || e.Revision != 1 || e.Written.IsZero() {

@@ -25,7 +25,7 @@ var (
 // startFilesScript returns the calls of startfiles.sh for a kube-apiserver.
 func (p Component) startFilesScript(earlier baseline.Picture) string {
 	script := "root=/proc/" + cmp.Or(p.PID, "none") + "/root\n"
-	call := func(words ...string) { script += scriptLine(words...) + " || true\n" }
+	call := func(words ...string) { script += scriptLine(words...) + "\n" }
 	const precision = 2 // of the start of a process, in seconds
 	flags, started := flagsOf(p.args), strconv.FormatInt(max(0, p.Started.Unix()+precision), 10)
 	for _, name := range slices.Sorted(maps.Keys(flags)) {

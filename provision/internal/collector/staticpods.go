@@ -13,8 +13,10 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"muster/provision/base/section"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/etcd/etcdconfig"
+	"muster/provision/internal/host/query"
 	"muster/provision/remote"
 )
 
@@ -70,17 +72,17 @@ func (n Node) Pod(namespace, name string) *StaticPod {
 func ReadNode(ctx context.Context, host *remote.Host, since time.Time) (Node, error) {
 	ctx, cancel := within(ctx, host.Limit(componentsLimit))
 	defer cancel()
-	parts, err := readParts(ctx, host, remote.Command{
+	sections, err := query.All(ctx, host, remote.Command{
 		Label: "look at the static pods", Script: staticPodsScript, Args: []string{strconv.FormatInt(max(0, since.Unix()), 10)},
 	})
-	return parseNode(parts), err
+	return parseNode(sections), err
 }
 
-func parseNode(parts []part) (n Node) {
+func parseNode(sections section.List) (n Node) {
 	texts := map[string]string{}
-	for _, p := range parts {
-		if texts[p.name] = p.text; p.name == "manifest" {
-			n.addManifest(p.text)
+	for _, s := range sections {
+		if texts[s.Name] = s.Output; s.Name == "manifest" {
+			n.addManifest(s.Subject, sections.About(s.Subject).Get("changed").Output, s.Output)
 		}
 	}
 	n.Now = unixTime(texts["now"])
@@ -113,9 +115,7 @@ func unixTime(text string) time.Time {
 }
 
 // addManifest skips a file that the kubelet would ignore.
-func (n *Node) addManifest(record string) {
-	file, record, _ := strings.Cut(record, "\n")
-	changed, text, _ := strings.Cut(record, "\n")
+func (n *Node) addManifest(file, changed, text string) {
 	var manifest struct {
 		Metadata struct{ Name, Namespace string }
 		Spec     podSpec

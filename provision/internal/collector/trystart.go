@@ -1,42 +1,51 @@
 package collector
 
 import (
+	"cmp"
 	"context"
 	_ "embed"
-	"errors"
+	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	"muster/kvserver/report"
+	"muster/provision/base/section"
 	"muster/provision/remote"
 )
 
 //go:embed scripts/trystart.sh
 var tryStartFunction string
 
-const endOfTrial = "\nmuster has tried the start\n"
+// exitTimedOut is the exit status of timeout after its limit.
+const exitTimedOut = 124
 
 // trialScript lets the server of a host check its start with a command line. It runs no other program than
 // muster's own. etcd and earlier releases refuse the flag before they do anything.
 func trialScript(h *Host, command []string) string {
-	end := scriptLine("printf", "%s", endOfTrial) + "\n"
 	unit, program := h.unit().Name, path.Join(h.Want.Programs.Dir, h.Want.Programs.Server)
 	unfinished := h.Facts.Restoring.Snapshot != "" || h.Facts.Adoption.Begun() || h.Facts.Adoption.Returning != ""
 	switch {
 	case len(command) == 0 || h.Facts.Record.ClusterID == "" || unfinished:
-		return end
+		return ""
 	case h.unit().IsPod(): // its files have the same paths on the host, where a new container would find them
 		unit, program = "", "/proc/"+h.mainPID()+"/exe"
 	case command[0] != program:
-		return end
+		return ""
 	}
-	return scriptLine(append([]string{"try_start", unit, program, report.CheckStartFlag}, command[1:]...)...) + "\n" + end
+	return scriptLine(append([]string{"try_start", unit, program, report.CheckStartFlag}, command[1:]...)...) + "\n"
 }
 
 // trialOf returns the reasons for which the member would not start. The reading is absent if its server cannot tell.
-func trialOf(output string) Reading[[]string] {
-	lines := strings.Split(strings.TrimSpace(output), "\n")
-	status, checked := lines[len(lines)-1], lines[0] == report.CheckStartBanner
+func trialOf(sections section.List) Reading[[]string] {
+	if err := sections.Get("start-account").Err; err != nil {
+		return readingOf([]string(nil), err)
+	}
+	check := sections.Get("start-check")
+	lines := strings.Split(check.Text(), "\n")
+	checked := lines[0] == report.CheckStartBanner
+	// With these statuses, env, timeout or setpriv may have failed before they came to the server.
+	isOfWrapper := slices.Contains([]int{1, exitTimedOut, exitTimedOut + 1}, check.Status())
 	var faults []string
 	for _, line := range lines {
 		if text, found := strings.CutPrefix(line, "error: "); found && !strings.Contains(text, report.NotChecked) {
@@ -44,24 +53,25 @@ func trialOf(output string) Reading[[]string] {
 		}
 	}
 	switch {
-	case output == "" || (!checked && strings.Contains(output, report.CheckStartFlag[1:])):
+	case !sections.Has("start-check") || (!checked && strings.Contains(check.Output, report.CheckStartFlag[1:])):
 		return readingOf(faults, absent("the server has no check of its start"))
-	case checked && (len(faults) > 0 || status == "exit status 0"):
+	case checked && (len(faults) > 0 || check.Err == nil):
 		return readingOf(faults, nil)
-	case !checked && status != "exit status 124":
-		return readingOf([]string{"its binary does not run: " + oneLine(lines[0])}, nil)
+	case !checked && !isOfWrapper:
+		return readingOf([]string{"its binary does not run: " + oneLine(cmp.Or(lines[0], fmt.Sprint("exit status ", check.Status())))}, nil)
 	}
-	return readingOf(faults, errors.New(oneLine(strings.Join(lines[:min(2, len(lines))], ": "))))
+	said := oneLine(strings.Join(lines[:min(2, len(lines))], ": "))
+	return readingOf(faults, &section.Failure{Command: "the check", Status: check.Status(), Text: said})
 }
 
 // retryStart is for a unit to which drop-ins give other arguments or variables. A variable can have a secret.
 func retryStart(ctx context.Context, h *Host, command, variables []string) Reading[[]string] {
-	out, err := h.run(ctx, remote.Command{
+	sections, err := h.runParts(ctx, remote.Command{
 		Label: "try the start of the member", Functions: tryStartFunction, Stdin: strings.NewReader(strings.Join(append(variables, ""), "\n")),
 		Script: trialScript(h, command),
 	})
 	if err != nil {
 		return readingOf([]string(nil), err)
 	}
-	return trialOf(strings.TrimSuffix(out, endOfTrial))
+	return trialOf(sections)
 }

@@ -2,6 +2,7 @@ package collector
 
 import (
 	"context"
+	_ "embed"
 	"path"
 	"regexp"
 	"slices"
@@ -15,12 +16,8 @@ import (
 	"muster/provision/remote"
 )
 
-// logScript prints the program $1 if it is missing, the age of the process $3 in seconds if it is
-// known, and then $2 lines of the log. Field 22 of stat is the start, in hundredths of a second since the boot.
-const logScript = `if [ -e "$1" ]; then echo; else echo "$1"; fi
-begun() { read -r stat <"/proc/$1/stat" && set -- ${stat##*) } && shift 19 && echo "$1"; } 2>/dev/null
-if [ -r "/proc/$3/stat" ] && member=$(begun "$3") && now=$(begun self); then echo $(((now - member) / 100)); else echo; fi
-unit_log "$2" || true`
+//go:embed scripts/log.sh
+var logScript string
 
 // A crash is reported for crashShown, and a member that does not serve is only starting for startGrace.
 const crashShown, startGrace = time.Hour, 30 * time.Second
@@ -44,16 +41,14 @@ func readLog(ctx context.Context, h *Host, to *diagnosis.Host) {
 	if serves {
 		count = "1000"
 	}
-	out, err := h.run(ctx, remote.Command{
+	sections, err := h.run(ctx, remote.Command{
 		Label: "read the journal", Functions: supervisor.Functions(h.Want), Script: logScript, Args: []string{program, count, h.mainPID()},
 	})
-	missing, text, _ := strings.Cut(out, "\n")
-	seconds, text, _ := strings.Cut(text, "\n")
-	age, unknown := time.ParseDuration(seconds + "s")
-	log := diagnosis.Log{Lines: strings.Split(strings.TrimSpace(text), "\n")}
+	age, unknown := time.ParseDuration(sections.Get("age").Text() + "s")
+	log := diagnosis.Log{Lines: strings.Split(sections.Get("log").Text(), "\n")}
 	log.Starting = unknown == nil && age < startGrace && crashIn(log.Lines) == ""
 	if !facts.Running && strings.Contains(h.Facts.Files[h.unit().Path].Text, "ExecStart="+program+" ") {
-		log.MissingProgram = missing
+		log.MissingProgram = sections.Get("missing-program").Subject
 	}
 	switch {
 	case serves && unknown == nil && age > crashShown: // under the unit of 0.5.0 the metrics lack the start
@@ -106,8 +101,11 @@ func (c *reader) readUnits(ctx context.Context, h *Host, to *diagnosis.Host) {
 		to.UploadStatus = ReadSent(ctx, c.cluster, *h, c.o.Inspects)
 	}
 	unit := h.Want.Paths.BackupService
-	out, err := h.run(ctx, remote.Command{Label: "read the state of " + unit, Script: `systemctl show --property=Result "$1"`, Args: []string{unit}, AsLogin: true})
-	if result := strings.TrimPrefix(strings.TrimSpace(out), "Result="); err == nil && (result == "" || result == "success") {
+	sections, err := h.run(ctx, remote.Command{
+		Label: "read the state of " + unit, Script: `section result; must systemctl show -p Result --value "$1"`, Args: []string{unit},
+		AsLogin: true,
+	})
+	if result := sections.Get("result").Text(); err == nil && (result == "" || result == "success") {
 		err = absent("no snapshot has failed")
 	}
 	to.SnapshotLog = readingOf("journalctl -u "+unit, err)

@@ -1,16 +1,18 @@
 package collector
 
 import (
+	"cmp"
 	"context"
 	_ "embed"
 	"math/bits"
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
+	"muster/provision/base/section"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/host/query"
 	"muster/provision/remote"
 )
 
@@ -25,10 +27,13 @@ func readRun(ctx context.Context, host *remote.Host, source string, works bool) 
 	if works {
 		least = diagnosis.ManyCrashes
 	}
-	parts, err := readParts(ctx, host, remote.Command{
-		Label: "read the last errors", Script: witnessScript, Args: []string{source, strconv.Itoa(least), phaseLines},
+	const label = "read the last errors"
+	result, err := query.Run(ctx, host, remote.Command{
+		Label: label, Script: witnessScript, Args: []string{source, strconv.Itoa(least), phaseLines},
 	})
-	return parseRuns(parts).last(works), err
+	// The runtime forgets a container that has ended, and may be down itself. The log then still has the error.
+	err = cmp.Or(err, query.Explain(host.Name(), label, result.Without("ending").Err()))
+	return parseRuns(result.List).last(works), err
 }
 
 // LastWords returns the last error of a static pod that does not run, or of the kubelet about it; empty if there is none.
@@ -75,29 +80,26 @@ type runs struct {
 	kubelet run
 }
 
-func parseRuns(parts []part) (r runs) {
-	for _, p := range parts {
-		switch p.name {
+func parseRuns(sections section.List) (r runs) {
+	for _, s := range sections {
+		switch s.Name {
 		case "now":
-			if seconds, err := strconv.ParseInt(strings.TrimSpace(p.text), 10, 64); err == nil {
-				r.now = time.Unix(seconds, 0)
-			}
-		case "name":
-			r.name = p.text
+			r.now = unixTime(s.Output)
 		case "restarts":
-			if count, err := strconv.Atoi(strings.TrimSpace(p.text)); err == nil {
+			r.name = s.Subject
+			if count, err := strconv.Atoi(s.Text()); err == nil {
 				r.restarts = count
 			}
 		case "phases":
-			r.phases = runsOfUnit(p.text)
+			r.phases = runsOfUnit(s.Output)
 		case "journal":
-			r.recent = runsOfUnit(p.text)
+			r.recent = runsOfUnit(s.Output)
 		case "container":
-			r.recent = append(r.recent, runOfContainer(p.text))
+			r.recent = append(r.recent, runOfContainer(s.Output))
 		case "ending":
-			r.recent[len(r.recent)-1].end = endOfContainer(p.text)
+			r.recent[len(r.recent)-1].end = endOfContainer(s.Output)
 		case "kubelet":
-			all := runsOfUnit(p.text)
+			all := runsOfUnit(s.Output)
 			r.kubelet = all[len(all)-1]
 		}
 	}

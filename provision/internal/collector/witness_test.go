@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/kvserver/report"
+	"muster/provision/base/section"
 )
 
 // logOf gives each line a second of its own, from 03:00:00 on.
@@ -30,15 +31,16 @@ func TestLastRun(t *testing.T) {
 		serves, fatal, noise = "I0102 1] Serving securely on", "Error: unknown flag", "E0102 03:04:05.000000 7 a.go:1] cannot list"
 		waits                = "E0102 1] CrashLoopBackOff: back-off 20s restarting failed container"
 	)
-	unit := func(lines ...string) []part {
-		return []part{{"phases", logOf("node api[7]:", lines...)}, {"journal", logOf("node api[7]:", lines...)}}
+	unit := func(lines ...string) section.List {
+		return section.List{{Name: "phases", Output: logOf("node api[7]:", lines...)}, {Name: "journal", Output: logOf("node api[7]:", lines...)}}
 	}
-	pod := func(status string, kubelet []string, lines ...string) []part {
-		return []part{{"container", logOf("stderr F", lines...)}, {"ending", status}, {"kubelet", logOf("node kubelet[7]:", kubelet...)}}
+	pod := func(status string, kubelet []string, lines ...string) section.List {
+		return sectionsOf("§container\n" + logOf("stderr F", lines...) + "§ending\n" + status +
+			"§kubelet\n" + logOf("node kubelet[7]:", kubelet...))
 	}
 	thrice := slices.Repeat([]string{start, serves, killed}, 3)
 	for name, c := range map[string]struct {
-		parts []part
+		parts section.List
 		works bool
 		want  string
 	}{
@@ -59,7 +61,7 @@ func TestLastRun(t *testing.T) {
 		"pod that is not started":    {pod("", []string{start, noise}, serves), false, "|cannot list|0"},
 	} {
 		now := time.Date(2027, 1, 2, 3, 0, 15, 0, time.UTC)
-		r := parseRuns(append(c.parts, part{"now", fmt.Sprint(now.Unix())}, part{"restarts", "3"})).last(c.works)
+		r := parseRuns(append(c.parts, sectionsOf(fmt.Sprint("§restarts\n3§now\n", now.Unix()))...)).last(c.works)
 		if got := fmt.Sprint(r.End, "|", r.Quote.Line, "|", r.Crashes); got != c.want || (r.Quote.Line != "" && r.Quote.Time.Hour() != 3) {
 			t.Errorf("%s: got %q at %v, want %q", name, got, r.Quote.Time, c.want)
 		}
@@ -69,7 +71,8 @@ func TestLastRun(t *testing.T) {
 func TestOnlyAnAnswerOfMusterdDecidesATrial(t *testing.T) {
 	const banner = report.CheckStartBanner + "\n"
 	for output, want := range map[string]string{
-		"": "absent []",
+		"setpriv: failed to parse reuid\nexit status 1":               "failed []",
+		"Exec format error\nexit status 126":                          "present [its binary does not run: Exec format error]",
 		"flag provided but not defined: -check-start\nexit status 2":  "absent []",
 		banner + "the member would start\nexit status 0":              "present []",
 		banner + "error: a\nhint: b\nerror: c\nexit status 1":         "present [a c]",
@@ -77,7 +80,12 @@ func TestOnlyAnAnswerOfMusterdDecidesATrial(t *testing.T) {
 		banner + "exit status 124":                                    "failed []",
 		"exit status 124":                                             "failed []",
 	} {
-		if got := trialOf(output); fmt.Sprint(stateOf(got), " ", got.OrZero()) != want {
+		text, status, _ := strings.Cut(output, "exit status ")
+		records := ""
+		if status != "0" {
+			records = "§0 " + status + " musterd start-check \n"
+		}
+		if got := trialOf(section.Mark("§").Parse("§start-check\n"+text, records)); fmt.Sprint(stateOf(got), " ", got.OrZero()) != want {
 			t.Errorf("%q: got %+v", output, got)
 		}
 	}
@@ -97,7 +105,8 @@ func TestCrashIsQuotedFromBeforeALongStackTrace(t *testing.T) {
 	const cause = "[signal SIGBUS: bus error code=0x2]"
 	const at = "2027-01-02T10:00:00+00:00 host "
 	const exit = "systemd[1]: musterd.service: Main process exited, code=exited, status=2/INVALIDARGUMENT\n"
-	journal := []part{{"phases", at + "musterd[7]: " + cause + "\n" + at + exit}, {"journal", at + "musterd[7]: goroutine 9\n" + at + exit}}
+	journal := sectionsOf("§phases\n" + at + "musterd[7]: " + cause + "\n" + at + exit +
+		"§journal\n" + at + "musterd[7]: goroutine 9\n" + at + exit)
 	if got := parseRuns(journal).last(false).Quote.Line; got != cause {
 		t.Errorf("the quote is %q", got)
 	}

@@ -3,6 +3,7 @@ package diagnosis
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 
@@ -79,6 +80,9 @@ func (e Evidence) FailedReads() (all []FailedRead) {
 			if isDown := h.Member.Absent() && !h.Serves() && !h.Unanswered(); !isDown || !r.isOfMetricsPort() {
 				all = append(all, r)
 			}
+		}
+		for _, topic := range slices.Sorted(maps.Keys(h.FailedChecks)) {
+			all = append(all, FailedRead{Where: h.Name, Topic: topic, Err: h.FailedChecks[topic].Err()})
 		}
 	}
 	for i := range e.APIServerHosts {

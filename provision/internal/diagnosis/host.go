@@ -13,6 +13,8 @@ type Host struct {
 
 	// Facts has failed if the host could not be examined. Its member may still have answered on another route.
 	Facts Reading[Facts] `json:",omitzero" check:"the state of the host"`
+	// FailedChecks are the parts of Facts that are unknown, by topic. No rule concludes anything from their zero values.
+	FailedChecks map[string]Reading[bool] `json:",omitzero"`
 	// Clone is the client URL at which the member of this host runs on another machine.
 	Clone Reading[string] `json:",omitzero" check:"the member at the address in the unit"`
 	// Member is absent if no process listens. Untrusted reports that a certificate is why it is not present.

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"muster/provision/base/section"
 )
 
 // DefaultPercent is the share of their disk that a host keeps free by deleting older snapshots.
@@ -44,11 +46,8 @@ func parseDf(output string, unit int64) (all []Disk) {
 	return all
 }
 
-// ParseDisk reads the first file system in the output of df -Pk.
-func ParseDisk(output string) (_ Disk, known bool) {
-	d := append(ParseDisks(output), Disk{})[0]
-	return d, d.Size > 0
-}
+// diskIn returns the first file system in the output of df -Pk, or the zero Disk.
+func diskIn(s section.Section) Disk { return append(ParseDisks(s.Output), Disk{})[0] }
 
 // Reserve returns the bytes that any snapshot leaves free: 1 GiB, or a quarter of a small disk.
 func (d Disk) Reserve() int64 { return min(1<<30, d.Size/4) }

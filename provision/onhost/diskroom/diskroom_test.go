@@ -4,10 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"muster/provision/base/section"
 )
 
 func TestEvictsBelow(t *testing.T) {
@@ -30,14 +31,13 @@ func TestEvictsBelow(t *testing.T) {
 		"a flag":                     {"kubelet --eviction-hard=memory.available<1Mi,nodefs.available<40%", "evictionHard: {}", root, 400},
 		"the whole disk is no limit": {"kubelet", "evictionHard: {nodefs.available: 100%}", root, 0},
 	} {
-		output := "\nmuster eviction-flags\n" + c.flags + "\n\nmuster eviction-settings\n" + c.settings +
-			"\nmuster nodefs\n" + root + "\nmuster imagefs\n" + c.images
-		disk, _ := ParseDisk(title + "/dev/sda1 1000 800 200 80% /var/backups\n")
-		if got := EvictsBelow(output, disk); got != c.kib<<10 {
+		output := "@eviction-flags\n" + c.flags + "\n@eviction-settings\n" + c.settings + "\n@nodefs\n" + root + "@imagefs\n" + c.images +
+			"@disk\n" + title + "/dev/sda1 1000 800 200 80% /var/backups\n"
+		if _, got, err := ParseDisk(section.Mark("@").Parse(output, "")); got != c.kib<<10 || err != nil {
 			t.Errorf("%s: %d KiB, want %d", name, got>>10, c.kib)
 		}
 	}
-	if disk, _ := ParseDisk(root); EvictsBelow("", disk) != 0 {
+	if disk, limit, err := ParseDisk(section.List{{Name: "disk", Output: root}}); disk.Size == 0 || limit != 0 || err != nil {
 		t.Error("a host without a kubelet has a limit")
 	}
 }
@@ -66,10 +66,10 @@ func TestDefaultsPrecedeDropIns(t *testing.T) {
 		}
 		const df = "Filesystem\n/dev/sda1 1000 800 200 80% /"
 		host := fmt.Sprintf("image_flags() { echo 'kubelet --config-dir %s %s'; }\ndf() { echo '%s'; }\n", dropIns, c.flags, df)
-		script := strings.ReplaceAll(KubeletFunctions+host+EvictionScript, "/var/lib/kubelet", dir)
-		output, err := exec.CommandContext(t.Context(), "sh", "-c", script).Output()
-		disk, _ := ParseDisk(df)
-		if got := EvictsBelow(string(output), disk); err != nil || got != c.kib<<10 {
+		script := strings.ReplaceAll(KubeletFunctions+host+DiskScript, "/var/lib/kubelet", dir)
+		sections, err := section.RunLocally(t.Context(), "", script, dir)
+		_, got, unread := ParseDisk(sections)
+		if err = errors.Join(err, unread); err != nil || got != c.kib<<10 {
 			t.Errorf("%s: %d KiB, want %d; %v", name, got>>10, c.kib, err)
 		}
 	}

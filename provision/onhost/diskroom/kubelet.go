@@ -1,6 +1,7 @@
 package diskroom
 
 import (
+	"cmp"
 	_ "embed"
 	"maps"
 	"regexp"
@@ -24,25 +25,45 @@ var KubeletFunctions = section.Functions + kubeletSource
 //go:embed scripts/kubelet.sh
 var kubeletSource string
 
-// EvictionScript prints the input of EvictsBelow, and nothing on a host without a kubelet. It needs KubeletFunctions.
+// EvictionScript prints the sections for ParseEviction, and none on a host without a kubelet. It needs KubeletFunctions.
 var EvictionScript = evictionSource + "eviction_rules\n"
+
+// DiskScript prints the sections for ParseDisk, about the directory $1. It needs KubeletFunctions.
+var DiskScript = `section disk; must df -Pk "$1"` + "\n" + EvictionScript
 
 //go:embed scripts/eviction.sh
 var evictionSource string
 
 var evictionFlag = regexp.MustCompile(`--eviction-(hard|soft)[= ]"?([^\s"]*)`)
 
-// EvictsBelow returns the free bytes on a disk below which the kubelet evicts pods; 0 if it does not watch that disk.
-func EvictsBelow(output string, disk Disk) (limit int64) {
-	parts := map[string]string{}
-	for _, part := range strings.Split(output, "\nmuster ")[1:] {
-		title, text, _ := strings.Cut(part, "\n")
-		parts[title] = text
-	}
-	for _, set := range thresholdsOf(parts["eviction-flags"], parts["eviction-settings"], parts["eviction-drop-ins"]) {
-		for _, name := range []string{"nodefs", "imagefs"} {
-			threshold := set[name+".available"]
-			if watched, known := ParseDisk(parts[name]); known && watched.Is(disk) && threshold != nil {
+// Eviction is when the kubelet of a host evicts pods for lack of disk space. The zero value is that of a host without a kubelet.
+type Eviction struct {
+	sets []thresholds
+	// watched has the disks by the names of their signals.
+	watched map[string]Disk
+}
+
+// ParseEviction reads the sections of EvictionScript. With an error it returns what the other sections and the defaults give.
+func ParseEviction(all section.List) (Eviction, error) {
+	own := all.Named("eviction-flags", "eviction-settings", "eviction-drop-ins", "nodefs", "imagefs")
+	return Eviction{
+		sets:    thresholdsOf(own.Get("eviction-flags").Output, own.Get("eviction-settings").Output, own.Get("eviction-drop-ins").Output),
+		watched: map[string]Disk{"nodefs": diskIn(own.Get("nodefs")), "imagefs": diskIn(own.Get("imagefs"))},
+	}, own.Err()
+}
+
+// ParseDisk reads the sections of DiskScript. evictsBelow is the result of Eviction.Below, also if there is an error.
+func ParseDisk(all section.List) (disk Disk, evictsBelow int64, err error) {
+	disk = diskIn(all.Get("disk"))
+	eviction, err := ParseEviction(all)
+	return disk, eviction.Below(disk), cmp.Or(all.Get("disk").Err, err)
+}
+
+// Below returns the free bytes on a disk below which the kubelet evicts pods; 0 if it does not watch that disk.
+func (e Eviction) Below(disk Disk) (limit int64) {
+	for _, set := range e.sets {
+		for name, watched := range e.watched {
+			if threshold := set[name+".available"]; threshold != nil && watched.Size > 0 && watched.Is(disk) {
 				limit = max(limit, bytesOf(*threshold, disk.Size))
 			}
 		}

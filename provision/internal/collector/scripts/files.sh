@@ -4,9 +4,8 @@ for file in "$@"; do
 	count=$((count - 1))
 	process=${file#/proc/}
 	if [ "$count" -ge 0 ]; then
-		print_file "$file" || exit
+		print_file "$file"
 	elif [ ! -e "$file" ] && [ -d "/proc/${process%%/*}/root" ]; then
-		part missing
-		printf %s "$file"
+		section missing "$file"
 	fi
 done

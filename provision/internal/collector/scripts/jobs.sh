@@ -1,21 +1,23 @@
 pattern=$1
 uses() (
-	text=$(grep -v '^[[:space:]]*#')
-	if printf '%s\n' "$text" | grep -Eq -e "$pattern"; then exit 0; fi
+	text=$(search -v '^[[:space:]]*#')
+	if printf '%s\n' "$text" | search -Eq -e "$pattern"; then exit 0; fi
 	[ "$1" -gt 0 ] || exit 1
-	for file in $(printf '%s\n' "$text" | grep -Eo '/[A-Za-z0-9_./-]+'); do
+	for file in $(printf '%s\n' "$text" | search -Eo '/[A-Za-z0-9_./-]+'); do
 		case $file in /dev/* | /proc/* | /sys/*) continue ;; esac
 		[ -f "$file" ] || continue
-		[ "$(stat -L -c %s "$file")" -lt 65536 ] || continue
-		if uses $(($1 - 1)) <"$file"; then exit 0; fi
+		size=$(if_exists stat -L -c %s "$file") || continue
+		if [ "$size" -lt 65536 ] && uses $(($1 - 1)) <"$file"; then exit 0; fi
 	done
 	exit 1
-) 2>/dev/null
+)
 for file in /etc/crontab /etc/cron.*/* /var/spool/cron/* /var/spool/cron/*/*; do
-	if [ -f "$file" ] && uses 2 <"$file"; then echo "$file"; fi
+	if [ -f "$file" ] && uses 2 <"$file"; then section job "$file"; fi
 done
-timers=$(systemctl list-units --type=timer --plain --no-legend) || exit
-echo "$timers" | while read -r timer _; do
+must systemctl list-units --type=timer --plain --no-legend | while read -r timer _; do
 	case $timer in '' | musterd*) continue ;; esac
-	if systemctl cat "$(systemctl show -p Unit --value "$timer")" 2>/dev/null | uses 2; then echo "$timer"; fi
+	unit=$(must systemctl show -p Unit --value "$timer")
+	[ "$(must systemctl show -p LoadState --value "$unit")" = loaded ] || continue
+	text=$(must systemctl cat "$unit")
+	if printf '%s\n' "$text" | uses 2; then section job "$timer"; fi
 done

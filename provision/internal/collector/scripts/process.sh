@@ -1,12 +1,14 @@
-part() { printf '%s%s\n' "${mark?}" "$1"; }
 print_process() {
-	part pid; echo "${1##*/}"
-	part name; printf '%s\n' "$2"
-	if starter=$(process_starter "${1##*/}"); then part counts; fi
+	pid=${1##*/}
+	section process "$pid"; printf '%s\n' "$2"
+	if starter=$(process_starter "$pid"); then section counts "$pid"; fi
 	[ -n "$starter" ] || return 1
-	part starter; printf '%s\n' "$starter"
-	for file in stat cmdline; do part "$file"; cat "$1/$file" 2>/dev/null; done
-	for link in exe cwd; do part "$link"; readlink "$1/$link"; done
-	part boot; grep '^btime ' /proc/stat
-	if process_shares "${1##*/}" net; then part 'host network'; fi
+	section starter "$pid"; printf '%s\n' "$starter"
+	print_command "$1"
+	for link in exe cwd; do section "$link" "$pid"; process_link "$1/$link"; done
+	if process_shares "$pid" net; then section host-network "$pid"; fi
+}
+print_command() {
+	for file in stat cmdline; do section "$file" "${1##*/}"; if_exists cat "$1/$file"; done
+	section boot "${1##*/}"; search '^btime ' /proc/stat
 }

@@ -1,15 +1,11 @@
-cat "/proc/$2/cmdline" 2>/dev/null
-[ -n "$1" ] || exit 0
-shown=$(systemctl show -p DropInPaths -p Restart "$1") || exit
-restart=
-for word in $shown; do
-	case $word in
-	Restart=*) restart=${word#Restart=} ;;
-	*/*)
-		file=${word#DropInPaths=}
-		printf '\nmuster drop-in %s\n' "$file"
-		[ ! -e "$file" ] || cat "$file" || exit
-		;;
-	esac
-done
-printf '\nmuster restart %s' "$restart"
+# print_settings PID [UNIT] prints the command line of a process, and the drop-ins and Restart= of a unit.
+print_settings() {
+	section cmdline; if_exists cat "/proc/$1/cmdline"
+	[ -n "${2-}" ] || return 0
+	for word in $(must systemctl show -p DropInPaths -p Restart "$2"); do
+		case $word in
+		Restart=*) section restart "${word#Restart=}" ;;
+		*/*) section drop-in "${word#DropInPaths=}"; if_exists cat "${word#DropInPaths=}" ;;
+		esac
+	done
+}

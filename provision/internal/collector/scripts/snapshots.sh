@@ -3,15 +3,16 @@
 list_snapshots() (
 	cluster=$1
 	shift
+	section snapshot-directories
+	if_exists ls -A -- "$@" >/dev/null # a pattern also finds nothing in a directory that cannot be read
 	for dir in "$@"; do
-		[ ! -e "$dir" ] || (cd "$dir") || exit
 		for file in "$dir/$cluster"-* "$dir/.$cluster".*; do
 			[ -e "$file" ] || continue
-			printf '\nmuster file %s\n' "$file"
+			section snapshot-file "$file"
 			case $file in
-			"$dir/$cluster"-*.json) cat "$file" ;;
-			*) stat -c '%s %Y' -- "$file" ;;
-			esac || [ ! -e "$file" ] || exit
+			"$dir/$cluster"-*.json) if_exists cat "$file" ;;
+			*) if_exists stat -c '%s %Y' -- "$file" ;;
+			esac
 		done
 	done
 )

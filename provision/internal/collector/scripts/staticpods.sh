@@ -1,20 +1,19 @@
-part now && date +%s
+section now; must date +%s
 set -- /etc/kubernetes/manifests/* "$1"
 [ -e "$1" ] || exit 0
 while [ $# -gt 1 ]; do
 	# A file may be moved away at any moment.
-	if [ -f "$1" ] && changed=$(stat -L -c %Z "$1" 2>/dev/null); then
-		part manifest && printf '%s\n' "$1" "$changed"
-		head -c 262144 "$1" || [ ! -e "$1" ] || exit
+	if [ -f "$1" ] && section changed "$1" && if_exists stat -L -c %Z "$1"; then
+		section manifest "$1"; if_exists head -c 262144 "$1"
 	fi
 	shift
 done
-part server && grep -E '^ *server: ' /etc/kubernetes/admin.conf 2>/dev/null
-part logs && ls -1 /var/log/pods 2>/dev/null
-part mounts && grep -hosE '/[0-9a-f]{32}/containers/[^/]+/' /proc/[0-9]*/mountinfo
-journal() { journalctl -q -u kubelet --no-pager -o short-iso-precise "$@" 2>/dev/null; }
-refusals() { grep -E 'Failed to admit pod|Pod admission denied' | tail -n 100 | cut -c 1-900; }
-present=_SYSTEMD_INVOCATION_ID=$(systemctl show -p InvocationID --value kubelet 2>/dev/null)
-part refusals && { journal "$present" | head -n 2000 && journal "$present" -n 2000; } | refusals
-if [ "$1" -gt 0 ]; then part recent && journal --since "@$1" | refusals; fi
-true
+section server; [ ! -e /etc/kubernetes/admin.conf ] || search -E '^ *server: ' /etc/kubernetes/admin.conf
+section logs; if_exists ls -1 /var/log/pods
+section mounts; answers 1,2 grep -hosE '/[0-9a-f]{32}/containers/[^/]+/' /proc/[0-9]*/mountinfo
+journal() { must journalctl -q -u kubelet --no-pager -o short-iso-precise "$@"; }
+refusals() { search -E 'Failed to admit pod|Pod admission denied' | must tail -n 100 | must cut -c 1-900; }
+section refusals
+present=_SYSTEMD_INVOCATION_ID=$(must systemctl show -p InvocationID --value kubelet)
+{ journal "$present" | must head -n 2000 && journal "$present" -n 2000; } | refusals
+if [ "$1" -gt 0 ]; then section recent; journal --since "@$1" | refusals; fi

@@ -7,17 +7,17 @@ try_start() (
 	# shellcheck disable=SC2016 # the inner shell expands them
 	set -- sh -c 'while read -r variable; do case $variable in [A-Za-z_]*=*) export "$variable" ;; esac; done; exec "$@" </dev/null' sh "$@"
 	if [ -n "$unit" ]; then
-		command -v setpriv >/dev/null || exit 0
-		account=$(systemctl show -p User -p Group "$unit") || exit 0
+		setpriv=$(command -v setpriv) || exit 0
+		section start-account
+		[ ! -L "$setpriv" ] || case $(must readlink -f "$setpriv") in */busybox) exit 0 ;; esac # it lacks --reuid
+		account=$(must systemctl show -p User -p Group "$unit") || exit 0
 		user='' group=''
 		for line in $account; do
 			case $line in User=*) user=${line#*=} ;; Group=*) group=${line#*=} ;; esac
 		done
-		setpriv --reuid=0 true 2>/dev/null || exit 0 # that of busybox lacks the option
 		set -- setpriv --reuid="${user:-0}" --regid="${group:-0}" --init-groups "$@"
 	fi
-	cd / || exit 0
-	status=0
-	env -i PATH="$PATH" timeout 10 "$@" 2>&1 || status=$?
-	echo "exit status $status"
+	section start-check
+	cd / || failed $? cd || exit 0
+	env -i PATH="$PATH" timeout 10 "$@" 2>&1 || failed $? musterd
 )

@@ -38,7 +38,8 @@ var script = strings.NewReplacer(
 var gatherSource string
 
 // requiredTools are the commands a host must have beyond the shell's own.
-const requiredTools = "cat chmod chown date dd df flock getent grep groupadd gzip head install journalctl ln mktemp mv readlink rm sha256sum sleep stat sync systemctl systemd-analyze tail timeout useradd"
+const requiredTools = "cat chmod chown date dd df flock getent grep groupadd gzip head install journalctl ln ls mktemp mv readlink rm " +
+	"sha256sum sleep stat sync systemctl systemd-analyze tail timeout useradd"
 
 // podTools are the further commands that a member in a static pod needs, beside
 // that of its container runtime.

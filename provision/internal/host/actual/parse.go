@@ -12,7 +12,7 @@ import (
 	"muster/provision/internal/host/query"
 )
 
-// Check is a subject of the facts that can fail by itself. Its value completes "cannot read".
+// Check is a subject of the facts that can fail by itself. Its value names it in messages.
 type Check string
 
 // No plan can be made without these checks.
@@ -172,14 +172,14 @@ func parseFacts(want desired.Host, sections section.List, unprivileged bool, beg
 			return Facts{}, fmt.Errorf("%s: read the state of the host: unknown section %q", want.Name, s.Name)
 		case s.Err == nil:
 			if err := r.read(p, s); err != nil {
-				return Facts{}, UnreadError{query.Explain(want.Name, "read "+string(r.check), err)}
+				return Facts{}, p.unread(r.check, err)
 			}
 		case unprivileged && !p.needsNoRoot(r.check): // the missing privilege is reported once
 			p.keepPart(r, s)
 		default:
 			p.keepPart(r, s)
 			if p.fail(r.check, s.Err); r.required && unread == nil {
-				unread = UnreadError{p.Failure(r.check)}
+				unread = p.unread(r.check, s.Err)
 			}
 		}
 	}
@@ -189,10 +189,14 @@ func parseFacts(want desired.Host, sections section.List, unprivileged bool, beg
 	p.sumLinks()
 	p.SocketsUnknown = !sections.Has("sockets") || sections.Get("sockets").Err != nil
 	if err := p.locateData(); err != nil {
-		return Facts{}, UnreadError{err}
+		return Facts{}, p.unread(checkMounts, err)
 	}
 	p.compareClocks(begin, end)
 	return p.Facts, nil
+}
+
+func (p *parser) unread(check Check, cause error) error {
+	return UnreadError{query.Explain(p.want.Name, "read "+string(check), cause)}
 }
 
 // needsNoRoot reports a check that the login user can make, too.
@@ -222,7 +226,7 @@ func (p *parser) keepPart(r reader, s section.Section) {
 // fail records the first failure of each check.
 func (p *parser) fail(check Check, cause error) {
 	if p.Failure(check) == nil {
-		p.Failed = append(p.Failed, FailedCheck{check, query.Explain(p.want.Name, "read "+string(check), cause)})
+		p.Failed = append(p.Failed, FailedCheck{check, query.WithHint(p.want.Name, cause)})
 	}
 }
 

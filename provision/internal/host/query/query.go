@@ -62,14 +62,18 @@ func Explain(host, task string, err error) error {
 	if err == nil {
 		return nil
 	}
-	explained := fmt.Errorf("%s: %s: %w", host, task, err)
+	return fmt.Errorf("%s: %s: %w", host, task, WithHint(host, err))
+}
+
+// WithHint adds the fix to the error of a section. It returns nil for nil.
+func WithHint(host string, err error) error {
 	failure, ok := errors.AsType[*section.Failure](err)
 	const notFound = 127
 	switch {
 	case !ok:
-		return explained
+		return err
 	case failure.Status == notFound:
-		return hint.Add(explained, fmt.Sprintf("install %s on %s", failure.Command, host))
+		return hint.Add(err, fmt.Sprintf("install %s on %s", failure.Command, host))
 	}
-	return hint.Add(explained, fmt.Sprintf("log in to %s and repair what makes %s fail there", host, failure.Command))
+	return hint.Add(err, fmt.Sprintf("log in to %s and repair what makes %s fail there", host, failure.Command))
 }

@@ -23,6 +23,7 @@ import (
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/desired"
 	"muster/provision/internal/host/hostdata"
+	"muster/provision/internal/host/query"
 	"muster/provision/onhost/diskroom"
 	"muster/provision/remote"
 	"muster/provision/snapshot"
@@ -115,16 +116,14 @@ func upload(ctx context.Context, h *engine.Host, file, to string) error {
 
 // checkRoom applies the limits of the scheduled snapshots to one beside the data of a member.
 func checkRoom(ctx context.Context, h *engine.Host, size int64, encrypts bool) error {
-	result, err := h.Remote.Run(ctx, remote.Command{
-		Label: "read the free space", Functions: diskroom.KubeletFunctions, Args: []string{h.Want.Member.DataDir},
-		Script: `df -Pk "$1" || exit` + "\n" + diskroom.EvictionScript + "exit 0",
+	sections, err := query.All(ctx, h.Remote, remote.Command{
+		Label: "read the free space", Functions: diskroom.KubeletFunctions, Script: diskroom.DiskScript, Args: []string{h.Want.Member.DataDir},
 	})
-	if err != nil {
+	disk, evictsBelow, unread := diskroom.ParseDisk(sections)
+	if err = cmp.Or(err, unread); err != nil {
 		return engine.OnHost(h.Name, err)
 	}
-	disk, _ := diskroom.ParseDisk(result.Stdout) // an unknown one has no room
-	room := diskroom.Room{Free: disk.Free, Floor: disk.Floor(diskroom.EvictsBelow(result.Stdout, disk)), Reserve: disk.Reserve(),
-		Encrypted: encrypts}
+	room := diskroom.Room{Free: disk.Free, Floor: disk.Floor(evictsBelow), Reserve: disk.Reserve(), Encrypted: encrypts}
 	if room.Fitting(size, 0) == 0 {
 		return fmt.Errorf("%s has only %s free", h.Name, humanize.IBytes(uint64(disk.Free)))
 	}

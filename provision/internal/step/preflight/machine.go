@@ -27,7 +27,10 @@ func Warnings(h *engine.Host) {
 	if f, isSlow := diagnosis.SlowFsync(h.Name, h.Want.Member.DataDir, h.Facts.Sync, ""); isSlow {
 		h.Warn(f.What + "; " + f.Remedy)
 	}
-	if h.Facts.SocketsUnknown {
+	for _, failed := range h.Facts.Failed {
+		h.Warn(fmt.Sprintf("%s cannot be read: %v", failed.Check, failed.Err))
+	}
+	if h.Facts.SocketsUnknown && h.Facts.Failure(actual.CheckSockets) == nil {
 		h.Warn("the command ss is missing (package iproute2), so muster cannot check that the ports are free")
 	}
 }

@@ -22,15 +22,13 @@ section missing-tools
 for tool in $tools; do
 	command -v "$tool" >/dev/null || echo "$tool"
 done
-if [ -d /run/systemd/system ]; then
-	section systemd; must systemctl --version
-	section timer; must systemctl show -p ActiveState -p UnitFileState "$timer"
-fi
+if [ -d /run/systemd/system ]; then section systemd; must systemctl --version; fi
 if [ -n "$name" ]; then section address "$name"; answers 2 getent hosts "$name"; fi
 section user; answers 2 getent passwd "$user"
 section group; answers 2 getent group "$group"
 if command -v ss >/dev/null; then section earlier-sockets; must ss -Hltnp; fi
 unit_state
+if [ -d /run/systemd/system ]; then section timer; must systemctl show -p ActiveState -p UnitFileState "$timer"; fi
 if [ -n "$images" ]; then
 	section runtime; image_unusable
 	section images; image_facts

@@ -20,7 +20,8 @@ each_of_kinds() {
 		[ $((left -= 1)) -lt 0 ] || item "${kind#@}" '' "$line"
 	done
 }
-without_pods() { search -Ev '(^[0-9]+: |dev )(veth|cali|lxc[0-9a-f_]|cilium|flannel|cni0|tunl0|vxlan.calico|weave|kube-|nodelocaldns|eni[0-9a-f]{8}|antrea|ovn-)|proto (bird|80)|fe80::[^ ]*/64'; }
+of_pods='veth|cali|lxc[0-9a-f_]|cilium|flannel|cni0|tunl0|vxlan.calico|weave|kube-|nodelocaldns|eni[0-9a-f]{8}|antrea|ovn-'
+without_pods() { search -Ev "(^[0-9]+: |dev )($of_pods)|proto (bird|80)|fe80::[^ ]*/64"; }
 
 # flag prints a value only if it cannot be a secret. Four digits of a checksum show a change, and give no secret away.
 flag() {

@@ -1,0 +1,182 @@
+package clusters
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"muster/provision"
+	"muster/provision/hint"
+	"muster/provision/internal/engine"
+	"muster/provision/simulated"
+)
+
+// injectedError is the error text of the command that fails.
+const injectedError = "injected failure"
+
+// outcome is what a run has told its user.
+type outcome struct {
+	// claims are its statements about the cluster. unknown is what it has said of failures.
+	claims, unknown []string
+}
+
+// varying matches what differs between two runs: times, sizes and the names of temporary files.
+var varying = regexp.MustCompile(`[A-Z2-7]{16,}|\d+(\.\d+)?`)
+
+func (o *outcome) claim(format string, args ...any) {
+	o.claims = append(o.claims, varying.ReplaceAllString(fmt.Sprintf(format, args...), "N"))
+}
+
+func (l *lab) statusOutcome() (o outcome) {
+	s := l.status()
+	for _, f := range s.Findings {
+		if f.Code == "not-read" {
+			o.unknown = append(o.unknown, f.What)
+		} else {
+			o.claim("%s on %s: %s", f.Code, f.Where, f.Next)
+		}
+	}
+	for i, m := range s.Members {
+		if m.Health != "unknown" {
+			o.claim("member %c is %s", 'a'+i, m.Health)
+		}
+	}
+	if s.Healthy {
+		o.claim("the cluster is healthy")
+	}
+	return o
+}
+
+func (l *lab) planOutcome() (o outcome) {
+	l.events.reset()
+	p, err := provision.Plan(l.context(), l.cluster, l.opts)
+	if p != nil {
+		for _, c := range p.Changes {
+			o.claim("%s %s %s on %s", c.Action, c.Kind, c.Name, c.Host)
+		}
+	}
+	said := l.events.texts(engine.Warning)
+	if err != nil {
+		said = append(said, err.Error()+"; "+hint.Of(err))
+	}
+	for _, text := range said {
+		if strings.Contains(text, injectedError) {
+			o.unknown = append(o.unknown, text)
+		} else {
+			o.claim("%s", text)
+		}
+	}
+	return o
+}
+
+// call is one call of a command: the first, second, ... with these words.
+type call struct {
+	words  string
+	number int32
+}
+
+func wordsOf(c simulated.Command) string { return varying.ReplaceAllString(c.String(), "N") }
+
+// failEachCommand fails each call that a run makes on a host, unless an earlier run has had it.
+func (l *lab) failEachCommand(name string, h *simulated.Host, run func() outcome, done map[call]bool) {
+	run() // the first run records what it has seen, with commands that no later one has
+	stop := h.RecordCommands()
+	usual := run()
+	commands, counts, failed := stop(), map[string]int32{}, 0
+	if len(usual.unknown) > 0 {
+		l.t.Fatalf("%s: a check fails by itself: %q", name, usual.unknown)
+	}
+	for _, command := range commands {
+		counts[wordsOf(command)]++
+		c := call{wordsOf(command), counts[wordsOf(command)]}
+		// The shell of the session itself is no command of its script.
+		if isSession := command.Name == "sh" && slices.Contains(command.Args, "muster"); isSession || done[c] {
+			continue
+		}
+		done[c] = true
+		var calls atomic.Int32
+		h.Inject(simulated.Faults{Fail: func(other simulated.Command) *simulated.Failure {
+			if wordsOf(other) == c.words && calls.Add(1) == c.number {
+				return &simulated.Failure{Stderr: injectedError}
+			}
+			return nil
+		}})
+		got := run()
+		if calls.Load() >= c.number {
+			failed++
+		}
+		if problem := got.compare(usual); problem != "" {
+			l.t.Errorf("%s, with a failure of call %d of %.100q: %s", name, c.number, command, problem)
+		}
+	}
+	h.Inject(simulated.Faults{})
+	if l.t.Logf("%s: %d of %d calls have failed in turn", name, failed, len(commands)); failed == 0 {
+		l.t.Errorf("%s: no command has failed", name)
+	}
+}
+
+// compare allows a run with a failed command to say less than the usual one, if it names the failure. It must not say more.
+func (o outcome) compare(usual outcome) string {
+	without := func(all, others []string) []string {
+		return slices.DeleteFunc(slices.Clone(all), func(claim string) bool { return slices.Contains(others, claim) })
+	}
+	added, lost := without(o.claims, usual.claims), without(usual.claims, o.claims)
+	isNamed := slices.ContainsFunc(o.unknown, func(text string) bool { return strings.Contains(text, injectedError) })
+	switch {
+	case len(added) > 0:
+		return fmt.Sprintf("it claims %q", added)
+	case !isNamed && len(lost)+len(o.unknown) > 0:
+		return fmt.Sprintf("it does not name the failure; it omits %q and says %q", lost, o.unknown)
+	}
+	return ""
+}
+
+// A failed command must not pass for an answer. The commands are those that the runs execute, so a new one needs no change here.
+func TestEachFailedCommandIsNamedOrHarmless(t *testing.T) {
+	t.Parallel()
+	const backup = "backup: {schedule: daily}\n"
+	for topology, stopMember := range map[string]string{
+		"external": "systemctl stop musterd",
+		"stacked":  "mv -fT /etc/kubernetes/manifests/etcd.yaml /etc/kubernetes/etcd.yaml",
+	} {
+		t.Run(topology, func(t *testing.T) {
+			t.Parallel()
+			install := func(hosts int) *lab {
+				l := newLab(t, hosts, func(_ int, o *simulated.HostOptions) { o.Kubelet = topology == "stacked" })
+				l.load("topology: " + topology + "\n" + backup)
+				l.mustApply()
+				return l
+			}
+			l, ofStatus := install(1), map[call]bool{} // a run takes a third of the time with one member
+			l.failEachCommand("status", l.hosts[0], l.statusOutcome, ofStatus)
+			l.failEachCommand("plan", l.hosts[0], l.planOutcome, map[call]bool{})
+
+			l = install(3)
+			l.console(l.hosts[1], stopMember)
+			l.await("two members that serve", func() bool {
+				s := l.status()
+				return s.Verdict.Serving == 2 && s.Verdict.Writes == "yes" && s.Members[1].ID == ""
+			})
+			l.failEachCommand("status with a stopped member", l.hosts[1], l.statusOutcome, ofStatus)
+		})
+	}
+}
+
+func TestAFailedSystemctlLeavesTheMemberAlone(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 3)
+	l.mustApply()
+	l.hosts[1].Inject(simulated.Faults{FailCommands: map[string]string{"systemctl": "Failed to connect to bus"}})
+	s := l.mustJudge("yes", "3 of 3 members", "ok", "ok", "ok")
+	if f := s.Findings[0]; f.Code != "not-read" || f.Warning || !strings.Contains(f.What, "Failed to connect to bus") {
+		t.Errorf("findings: %+v", s.Findings)
+	}
+	p, err := provision.Plan(l.context(), l.cluster, l.opts)
+	l.mustLeaveOut(err, "controller-1")
+	if changes := sentences(p, "controller-1"); len(changes) > 0 || !strings.Contains(hint.Of(err), "repair what makes systemctl fail") {
+		t.Errorf("the plan has %q, and the hint %q", changes, hint.Of(err))
+	}
+}
