@@ -85,6 +85,8 @@ func (r record) isAnswer(errorText []string) bool {
 		return true
 	case r.expects == missing: // 126 and 127 have the same words, for a missing library of the command itself
 		return r.status <= 2 && len(errorText) > 0 && !slices.ContainsFunc(errorText, isOtherThanMissing)
+	case r.command == "grep": // it filters commands that warn and succeed, such as journalctl and ctr, and its own errors have its name
+		errorText = slices.DeleteFunc(slices.Clone(errorText), func(line string) bool { return !strings.Contains(line, r.command) })
 	}
 	return len(errorText) == 0 && slices.Contains(strings.Split(r.expects, ","), strconv.Itoa(r.status))
 }

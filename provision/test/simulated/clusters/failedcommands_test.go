@@ -100,7 +100,7 @@ func (l *lab) failEachCommand(name string, h *simulated.Host, run func() outcome
 		var calls atomic.Int32
 		h.Inject(simulated.Faults{Fail: func(other simulated.Command) *simulated.Failure {
 			if wordsOf(other) == c.words && calls.Add(1) == c.number {
-				return &simulated.Failure{Stderr: injectedError}
+				return &simulated.Failure{Stderr: other.Name + ": " + injectedError}
 			}
 			return nil
 		}})
@@ -142,19 +142,23 @@ func TestEachFailedCommandIsNamedOrHarmless(t *testing.T) {
 		"external": "systemctl stop musterd",
 		"stacked":  "mv -fT /etc/kubernetes/manifests/etcd.yaml /etc/kubernetes/etcd.yaml",
 	} {
-		t.Run(topology, func(t *testing.T) {
+		install := func(t *testing.T, hosts int) *lab {
+			l := newLab(t, hosts, func(_ int, o *simulated.HostOptions) { o.Kubelet = topology == "stacked" })
+			l.load("topology: " + topology + "\n" + backup)
+			l.mustApply()
+			return l
+		}
+		t.Run(topology+" plan", func(t *testing.T) {
 			t.Parallel()
-			install := func(hosts int) *lab {
-				l := newLab(t, hosts, func(_ int, o *simulated.HostOptions) { o.Kubelet = topology == "stacked" })
-				l.load("topology: " + topology + "\n" + backup)
-				l.mustApply()
-				return l
-			}
-			l, ofStatus := install(1), map[call]bool{} // a run takes a third of the time with one member
-			l.failEachCommand("status", l.hosts[0], l.statusOutcome, ofStatus)
+			l := install(t, 1) // a run takes a third of the time with one member
 			l.failEachCommand("plan", l.hosts[0], l.planOutcome, map[call]bool{})
+		})
+		t.Run(topology+" status", func(t *testing.T) {
+			t.Parallel()
+			l, ofStatus := install(t, 1), map[call]bool{}
+			l.failEachCommand("status", l.hosts[0], l.statusOutcome, ofStatus)
 
-			l = install(3)
+			l = install(t, 3)
 			l.console(l.hosts[1], stopMember)
 			l.await("two members that serve", func() bool {
 				s := l.status()
