@@ -315,6 +315,7 @@ func rebootTool(c *call) error {
 }
 
 // ssTool is ss -Hltnp: the sockets of the host that listen on TCP.
+// ss -Htin state established lists nothing: scripts ask it for lost packets, and the loopback loses none.
 func ssTool(c *call) error {
 	f := c.flags()
 	noHeader := f.BoolP("no-header", "H", false, "")
@@ -322,11 +323,15 @@ func ssTool(c *call) error {
 	tcp := f.BoolP("tcp", "t", false, "")
 	f.BoolP("numeric", "n", false, "")
 	processes := f.BoolP("processes", "p", false, "")
+	info := f.BoolP("info", "i", false, "")
 	if err := c.parse(f); err != nil {
 		return err
 	}
+	if *info && *noHeader && *tcp && f.Arg(0) == "state" && f.Arg(1) == "established" {
+		return nil
+	}
 	if !*listening || !*tcp || f.NArg() > 0 {
-		return c.fail(1, "simulated host: only ss -ltn [-H] [-p] is supported")
+		return c.fail(1, "simulated host: only ss -ltn [-H] [-p] and ss -Htin state established are supported")
 	}
 	sockets, err := listeningSockets(c.host)
 	if err != nil {
