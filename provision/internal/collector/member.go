@@ -36,7 +36,7 @@ func (c *reader) readMember(ctx context.Context, h *Host, to *diagnosis.Host) {
 			func() { to.Metrics = ReadMetrics(ctx, *h) },
 			func() { to.Condition = readCondition(ctx, h) },
 		)
-		readReady(ctx, h, to)
+		watchInflow(ctx, h, to, func() { readReady(ctx, h, to) })
 	}
 	readLog(ctx, h, to)
 }

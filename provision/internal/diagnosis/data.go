@@ -128,7 +128,8 @@ func exitLine(h examinedHost) string {
 		return log.Run.Quote.Line
 	}
 	for _, line := range slices.Backward(log.Lines) {
-		if strings.Contains(line, "ready to serve client requests") || h.Running && strings.Contains(line, "waiting for a quorum") {
+		waits := strings.Contains(line, "waiting for a quorum") || strings.Contains(line, "waiting for the snapshot")
+		if strings.Contains(line, "ready to serve client requests") || h.Running && waits {
 			return ""
 		}
 		if exitText.MatchString(line) {

@@ -38,6 +38,7 @@ const (
 	memberMetrics   subject = "Host.Metrics"
 	memberHistory   subject = "Host.History"
 	memberCondition subject = "Host.Condition"
+	memberReady     subject = "Host.Ready"
 	memberHash      subject = "Host.Hash"
 	memberStart     subject = "Host.StartCheck"
 	kubeAPIServer   subject = "APIServerHost.APIServers"

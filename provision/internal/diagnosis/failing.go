@@ -25,6 +25,12 @@ func symptomsOf(c *cluster, concerns func(examinedHost) bool) (found Findings) {
 		}
 		exits := exitLine(h) != "" || h.lastRun().End != ""
 		switch {
+		case h.Receiving.Is(isTrue):
+			found = append(found, Finding{
+				Where: h.Name, Code: MemberStarting, Needs: Inspection, Next: status,
+				What:   "the member is receiving its data from the leader, and does not serve yet",
+				Remedy: "wait until the transfer ends, and " + status.run() + " again",
+			})
 		case !exits && h.Starting() && len(h.obstacles()) == 0:
 			found = append(found, Finding{
 				Where: h.Name, Code: MemberStarting, Needs: Inspection, Next: status,

@@ -28,6 +28,8 @@ type Host struct {
 	// Ready is asked of a member that has not answered at its client port.
 	Ready    Reading[bool]     `json:",omitzero" check:"the readiness of the member"`
 	Contents Reading[Contents] `json:",omitzero" check:"the revision of the member"`
+	// Receiving is asked of a member that does not serve.
+	Receiving Reading[bool] `json:",omitzero" check:"whether the member is receiving its data"`
 	// Hash is that of the keys, at the same revision on all members.
 	Hash        Reading[string]          `json:",omitzero" check:"the hash of the keys"`
 	Log         Reading[Log]             `json:",omitzero" check:"the log of the member"`

@@ -302,8 +302,8 @@ func table() []rule {
 		{find: refusedMembers, stage: repair},
 		{find: failingMembers, stage: repair, hiddenBy: by(problemOnSameHost, noCertificates, anywhere(PortClosed)), kinds: []Kind{
 			{Code: MemberStarting,
-				Cause: "The member started less than 30 s ago, and does not serve yet.",
-				Fix:   "`status`, a moment later"},
+				Cause: "The member does not serve yet: it started less than 30 s ago, or is receiving its data from the leader.",
+				Fix:   "Wait, and run `status` again."},
 			{Code: MemberFailing, Effects: Unexplained, Alerts: []string{"MusterMemberDown", "MusterNoLeader"},
 				Cause: "The member does not serve, for none of these causes.",
 				Fix:   "`apply` if that changes something; a restart if it hangs; `replace` if it fails on its data; otherwise `logs`"},

@@ -72,6 +72,8 @@ func explainsFailedRead(c *cluster, higher, f Finding) bool {
 		return is(PKIMissing, NotInstalled)
 	case r.is(memberHash):
 		return isHere(NotCompared) || is(AuthDenied)
+	case r.is(memberReady) && h.Receiving.Is(isTrue):
+		return isHere(MemberStarting)
 	case r.is(memberStatus):
 		saysWhy := isHere(HostUnreachable, MemberFailing, MemberStarting, NotRead) || is(AuthDenied) && h.denied()
 		return saysWhy && !h.OwnRoute.Failed()

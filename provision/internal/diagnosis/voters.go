@@ -112,6 +112,14 @@ func (e Evidence) disagreement() string {
 }
 
 func differentMemberLists(c *cluster) Findings {
+	// A new member is listed without a name until it has its data, and no command can hasten that.
+	isJoining := func(h host) bool {
+		_, votes := c.voter(h.Name)
+		return !votes && h.Receiving.Is(isTrue)
+	}
+	if slices.ContainsFunc(c.hosts, isJoining) {
+		return nil
+	}
 	f := Finding{Where: Cluster, Code: MembersDiffer, What: c.disagreement(), Remedy: apply.run(), Next: apply}
 	if added := only(c.hosts, func(h host) bool { return h.data.state == bare }); len(added) > 0 {
 		f.What = "no member is installed on " + names(added, ", ")

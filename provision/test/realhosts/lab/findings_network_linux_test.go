@@ -1,0 +1,40 @@
+package lab
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"strings"
+
+	"muster/provision"
+)
+
+// networkRows are about links that lose packets, or are long or narrow.
+func networkRows() []row {
+	var relieve func()
+	return []row{{
+		code: "member-starting", name: "while its data arrives", by: "status", long: true, // replace locks the daily job out
+		cause: func(s *scene) { relieve = s.replaceOverNarrowLink(1) },
+		says:  "wait until the transfer ends",
+		fix:   func(s *scene, f provision.Finding) { relieve(); deleteKeys(s, f) },
+	}}
+}
+
+// replaceOverNarrowLink begins to replace a member, whose data then takes minutes. finish widens the link, and waits for the end.
+func (s *scene) replaceOverNarrowLink(host int) (finish func()) {
+	for i := range 40 {
+		var value strings.Builder
+		for value.Len() < 200_000 {
+			value.WriteString(rand.Text())
+		}
+		s.put(0, fmt.Sprint("/registry/large", i), value.String())
+	}
+	s.root(stopMember+"; "+emptyData, host)
+	s.machines[host].SetBandwidth("400kbit", 8<<10)
+	wait := s.during(func(context.Context) {
+		if out, err := s.workstation.Run("timeout 300 muster replace --yes " + s.names[host] + " 2>&1"); err != nil {
+			s.row.Errorf("replace: %v\n%s", err, out)
+		}
+	})
+	return func() { s.machines[host].SetBandwidth("", 0); wait() }
+}
