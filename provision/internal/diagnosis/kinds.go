@@ -97,6 +97,7 @@ const (
 	KeyHandedOut   Code = "prometheus-key-opens-data"
 
 	APIServerExpires Code = "apiserver-certificate-expires"
+	ClientUnparsable Code = "client-certificate-unparsable"
 )
 
 // table declares every rule and every kind of finding. Its order is the rank: the operator acts on the findings from top to
@@ -529,6 +530,13 @@ func table() []rule {
 				Cause: "A client presents a certificate to musterd that [expires soon](rules-certificates.md#thresholds), or has " +
 					"expired.",
 				Warning: alwaysWarning,
+				Fix:     "Give it a new one."},
+		}},
+		{find: unparsableCertificates, kinds: []Kind{
+			{Code: ClientUnparsable,
+				Cause: "musterd has refused a client in the last ten minutes, because it cannot parse its certificate, " +
+					"such as one with the address `::ffff:127.0.0.1`.",
+				Warning: "yes",
 				Fix:     "Give it a new one."},
 		}},
 		{find: behindHosts, hiddenBy: by(noPKI)},

@@ -16,6 +16,11 @@ import (
 
 const hostPKI = "/etc/muster/pki"
 
+// mappedAddressClient connects to the host $1 with a certificate of the cluster's CA that Go 1.26 has accepted.
+const mappedAddressClient = `openssl req -x509 -CA pki/ca.crt -CAkey pki/ca.key -key app/app.key -subj /CN=app -out app/mapped.crt \
+	-addext basicConstraints=CA:false -addext subjectAltName=IP:::ffff:127.0.0.1
+! timeout 20 openssl s_client -quiet -connect "$1:2379" -cert app/mapped.crt -key app/app.key </dev/null`
+
 // certificateRows are about the certificates, the keys on the workstation, and who gets in.
 func certificateRows() []row {
 	return []row{{
@@ -56,6 +61,18 @@ func certificateRows() []row {
 			s.follow(f)
 			s.sh("cp app/* delivered")
 			s.connectAsApp()
+		},
+	}, {
+		code: "client-certificate-unparsable",
+		cause: func(s *scene) {
+			s.exportForApp()
+			s.sh(mappedAddressClient, s.address(0))
+		},
+		says: "without an address such as ::ffff:127.0.0.1",
+		fix: func(s *scene, _ provision.Finding) {
+			s.sh("cp -a app delivered")
+			s.connectAsApp()
+			s.root("systemctl restart musterd", 0) // instead of the ten minutes after which the member forgets the client
 		},
 	}, {
 		code:  "certificates-expired",
