@@ -83,6 +83,7 @@ const (
 	NotChecked          Code = "not-checked"
 	PacketsLost         Code = "packets-lost"
 	SlowNetwork         Code = "slow-network"
+	DistantLeader       Code = "distant-leader"
 
 	KubernetesKeysDiffer Code = "kubernetes-keys-differ"
 	NoKubernetesKeys     Code = "no-kubernetes-keys"
@@ -588,6 +589,10 @@ func table() []rule {
 			{Code: PacketsLost, Only: Doctor,
 				Cause: "The network loses large packets.",
 				Fix:   "Correct the MTU."},
+			{Code: DistantLeader, Only: Doctor, Effects: PassesDoctor,
+				Cause:   "The leader of an etcd is [far from a quorum](sizing.md#network), and another member is near one.",
+				Warning: "yes",
+				Fix:     "`ctl -- move-leader`"},
 			{Code: ShortTimeouts, Only: Doctor,
 				Cause: "The timeouts are too short for the disks or the network.",
 				Fix:   "Set the proposed timeouts."},

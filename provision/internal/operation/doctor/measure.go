@@ -34,6 +34,7 @@ func (d *doctor) judgeMeasurements() {
 		}
 	}
 	d.lostPackets()
+	d.distantLeader()
 	d.report.Timeouts = inForce(d.run.Run)
 	d.judgeTimeouts()
 }

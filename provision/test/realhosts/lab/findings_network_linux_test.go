@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"muster/kvserver/test/support/processes"
 	"muster/provision"
 )
 
@@ -13,6 +14,14 @@ import (
 func networkRows() []row {
 	var relieve func()
 	return []row{{
+		code: "distant-leader", by: "doctor", long: true, spends: true,
+		cause: func(s *scene) {
+			s.edit(`server: \{`, "server: {binary: "+processes.Etcd(s.row)+", ")
+			s.run("muster apply --yes-outage")
+			s.congest(s.leader(), 20_000)
+		},
+		says: "muster ctl -- move-leader",
+	}, {
 		code: "member-starting", name: "while its data arrives", by: "status", long: true, // replace locks the daily job out
 		cause: func(s *scene) { relieve = s.replaceOverNarrowLink(1) },
 		says:  "wait until the transfer ends",
