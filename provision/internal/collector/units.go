@@ -1,8 +1,12 @@
 package collector
 
 import (
+	"cmp"
 	"context"
 	_ "embed"
+	"fmt"
+	"net"
+	"net/netip"
 	"path"
 	"regexp"
 	"slices"
@@ -11,7 +15,9 @@ import (
 	"time"
 
 	"muster/kvserver/report"
+	"muster/provision/base/clock"
 	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/host/query"
 	"muster/provision/internal/host/supervisor"
 	"muster/provision/remote"
 )
@@ -88,25 +94,79 @@ func crashIn(lines []string) (end string) {
 	return end
 }
 
-// readUnits reads the settings of the member and the result of its scheduled snapshots.
+// readUnits reads the settings of the member, the result of its scheduled snapshots, and the state of its connections.
 func (c *reader) readUnits(ctx context.Context, h *Host, to *diagnosis.Host) {
 	if facts := to.Facts.OrZero(); facts.Installed && !facts.Unprivileged {
 		to.Settings = readingOf(readSettings(ctx, c.cluster, h, to))
 		to.DependencyError = readHostWitness(ctx, h, facts)
 	}
-	if h.Remote == nil || h.Want.Backup == nil {
+	if h.Remote == nil {
 		return
 	}
-	if c.Setup.SnapshotOnly && !c.Setup.ReadOnlyLocation && to.Facts.OrZero().Installed && !to.Facts.OrZero().Unprivileged {
+	facts := to.Facts.OrZero()
+	if h.Want.Backup != nil && c.Setup.SnapshotOnly && !c.Setup.ReadOnlyLocation && facts.Installed && !facts.Unprivileged {
 		to.UploadStatus = ReadSent(ctx, c.cluster, *h, c.o.Inspects)
 	}
+	c.readAsLogin(ctx, h, to)
+}
+
+// readAsLogin has the readings that need no root. They share one session.
+func (c *reader) readAsLogin(ctx context.Context, h *Host, to *diagnosis.Host) {
+	var snapshot, peers string
 	unit := h.Want.Paths.BackupService
-	sections, err := h.run(ctx, remote.Command{
-		Label: "read the state of " + unit, Script: `section result; must systemctl show -p Result --value "$1"`, Args: []string{unit},
-		AsLogin: true,
-	})
-	if result := sections.Get("result").Text(); err == nil && (result == "" || result == "success") {
-		err = absent("no snapshot has failed")
+	if h.Want.Backup != nil {
+		snapshot = `section result; must systemctl show -p Result --value "$1"` + "\n"
 	}
-	to.SnapshotLog = readingOf("journalctl -u "+unit, err)
+	if c.o.Inspects && to.Facts.OrZero().Running && len(c.hosts) > 1 {
+		peers = c.peersScript()
+	}
+	if snapshot+peers == "" {
+		return
+	}
+	sections, err := h.runParts(ctx, remote.Command{
+		Label: "read the state of the snapshots and the connections", Script: snapshot + peers, Args: []string{unit}, AsLogin: true,
+	})
+	errorOf := func(name string) error { return cmp.Or(err, query.WithHint(h.Name, sections.Get(name).Err)) }
+	if snapshot != "" {
+		to.SnapshotLog = readingOf("journalctl -u "+unit, errorOf("result"))
+		if result := sections.Get("result").Text(); to.SnapshotLog.Present() && (result == "" || result == "success") {
+			to.SnapshotLog = readingOf("", absent("no snapshot has failed"))
+		}
+	}
+	if peers != "" {
+		to.Links = readingOf([]diagnosis.Link(nil), cmp.Or(errorOf("peers"), absent("no connection hints at packet loss")))
+		if first := diagnosis.ParsePeerSockets(sections.Get("peers").Output); to.Links.Absent() && first.HintAtLoss() {
+			to.Links = readingOf(c.measureLinks(ctx, h, first))
+		}
+	}
+}
+
+// peersScript prints the counters of the connections between members. A host need not have ss.
+func (c *reader) peersScript() string {
+	var filter []string
+	for _, h := range c.cluster.Hosts {
+		if port := fmt.Sprintf("sport = :%d or dport = :%[1]d", h.Server.PeerPort); !slices.Contains(filter, port) {
+			filter = append(filter, port)
+		}
+	}
+	list := scriptLine("must", "ss", "-Htin", "state", "established", "( "+strings.Join(filter, " or ")+" )")
+	return "if command -v ss >/dev/null; then section peers; " + list + "\nfi"
+}
+
+// measureLinks takes a second sample, because the counters of the first one also contain the losses of the past.
+func (c *reader) measureLinks(ctx context.Context, h *Host, first diagnosis.PeerSockets) ([]diagnosis.Link, error) {
+	if err := clock.Pause(ctx, diagnosis.LossWindow); err != nil {
+		return nil, err
+	}
+	sections, err := h.run(ctx, remote.Command{Label: "measure the packet loss", Script: c.peersScript(), AsLogin: true})
+	return diagnosis.ParsePeerSockets(sections.Get("peers").Output).LinksSince(first, func(address netip.Addr) string {
+		for _, other := range c.hosts {
+			isAdvertised := strings.Contains(other.Want.Member.PeerURL, "//"+net.JoinHostPort(address.String(), ""))
+			isOnInterface := slices.ContainsFunc(other.Facts.Network.Subnets, func(p netip.Prefix) bool { return p.Addr() == address })
+			if other != h && (isAdvertised || isOnInterface) {
+				return other.Name
+			}
+		}
+		return ""
+	}), err
 }

@@ -41,6 +41,8 @@ type Host struct {
 	DependencyError Reading[Quote] `json:",omitzero" check:"the logs of what the member needs"`
 	// ClosedPaths lead to the peer ports that listen, but cannot be reached from this host.
 	ClosedPaths Reading[[]Path] `json:",omitzero" check:"the connections to the peer ports"`
+	// Links lead to the other members. They are measured only if the connections of this one hint at packet loss.
+	Links Reading[[]Link] `json:",omitzero" check:"the packet loss between the members"`
 	// SnapshotLog is the command that shows why the last scheduled snapshot has failed. It is absent if none has.
 	SnapshotLog  Reading[string]      `json:",omitzero" check:"the result of the last scheduled snapshot"`
 	UploadStatus Reading[report.Sent] `json:",omitzero" check:"the result of the last upload of a snapshot"`

@@ -83,6 +83,7 @@ const (
 	NotChecked          Code = "not-checked"
 	PacketsLost         Code = "packets-lost"
 	SlowNetwork         Code = "slow-network"
+	LossyNetwork        Code = "lossy-network"
 	DistantLeader       Code = "distant-leader"
 
 	KubernetesKeysDiffer Code = "kubernetes-keys-differ"
@@ -394,6 +395,12 @@ func table() []rule {
 					"are fast, [they take over](guarantees.md#slow-members).",
 				Warning: alwaysWarning,
 				Fix:     "`doctor`"},
+		}},
+		{find: packetLoss, kinds: []Kind{
+			{Code: LossyNetwork,
+				Cause:   "A link between two members is losing 5% or more of its packets.",
+				Warning: "yes",
+				Fix:     "Check the interface, the cable and the switch port of the host."},
 		}},
 		{find: laggingMembers, hiddenBy: by(onSameHost(MemberLags)), kinds: []Kind{
 			{Code: MemberLags, Effects: Degrades | Unexplained,

@@ -13,7 +13,17 @@ import (
 // networkRows are about links that lose packets, or are long or narrow.
 func networkRows() []row {
 	var relieve func()
+	losePackets := func(s *scene) {
+		const rule = "iptables -A INPUT -i eth0 -m iprange --src-range %s-%s -m statistic --mode random --probability 0.2 -j DROP"
+		s.root(fmt.Sprintf(rule, s.address(0), s.address(2)), 1)
+	}
+	const ofLossyHost = "the switch port of controller-1 for"
 	return []row{{
+		code: "lossy-network", long: true,
+		cause: losePackets,
+		says:  ofLossyHost,
+		fix:   func(s *scene, f provision.Finding) { s.follow(f); s.root("iptables -F INPUT", 1) },
+	}, {
 		code: "distant-leader", by: "doctor", long: true, spends: true,
 		cause: func(s *scene) {
 			s.edit(`server: \{`, "server: {binary: "+processes.Etcd(s.row)+", ")
