@@ -122,7 +122,7 @@ func printCheckup(w io.Writer, c *provision.Checkup) {
 	var slowest provision.PairCheck
 	reached := 0
 	for _, p := range c.Pairs {
-		if p.Trip.Data == probe.Delivered && p.From != p.To {
+		if isOpen := p.Trip.Data == probe.Delivered || p.Trip.LostPercent > 0; isOpen && p.From != p.To {
 			reached++
 			if p.Trip.Median >= slowest.Trip.Median {
 				slowest = p

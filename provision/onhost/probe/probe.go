@@ -60,6 +60,9 @@ type Trip struct {
 	Error string `json:"error,omitempty"`
 	// Data says whether data has arrived, too. Lost data is an Error.
 	Data Delivery `json:"data,omitempty"`
+	// LostPercent is the share of the handshakes with an open port that have lost a packet; 0 unless that
+	// was more than a stray one. Median and Worst are those of the others.
+	LostPercent int `json:"lostPercent,omitempty"`
 }
 
 // Sync is how long writing 4 KiB and flushing them to disk takes.
@@ -74,7 +77,7 @@ type Sync struct {
 }
 
 const (
-	attempts    = 5
+	attempts    = 8
 	dialTimeout = 2 * time.Second
 
 	syncWrites = 200
@@ -191,22 +194,10 @@ func trip(ctx context.Context, path pathprobe.Try) Trip {
 	_ = first.Close() // nothing was sent
 	address := first.RemoteAddr().String()
 	dialer := &net.Dialer{Timeout: dialTimeout, LocalAddr: &net.TCPAddr{IP: first.LocalAddr().(*net.TCPAddr).IP}}
-	var took []time.Duration
-	for range attempts {
-		begun := time.Now()
-		conn, err := dialer.DialContext(ctx, "tcp", address)
-		if err != nil {
-			return Trip{Error: err.Error()}
-		}
-		took = append(took, time.Since(begun))
-		_ = conn.Close() // that it was opened is all
-	}
-	slices.Sort(took)
-	t := Trip{Median: took[len(took)/2], Worst: took[len(took)-1], Data: deliver(ctx, dialer, address, pathprobe.Patience)}
-	if t.Data == Lost {
-		t.Error = "large packets are lost"
-	}
-	return t
+	return openPort{
+		shake:   func() handshake { return shake(ctx, dialer, address) },
+		deliver: func() Delivery { return deliver(ctx, dialer, address, pathprobe.Patience) },
+	}.measure()
 }
 
 // unlessHanging gives up on a measurement, because no signal interrupts a system call that waits for a disk.

@@ -34,6 +34,7 @@ func (d *doctor) judgeMeasurements() {
 		}
 	}
 	d.lostPackets()
+	d.packetLoss()
 	d.distantLeader()
 	d.report.Timeouts = inForce(d.run.Run)
 	d.judgeTimeouts()
@@ -58,7 +59,7 @@ func (d *doctor) pair(p PairCheck, to *engine.Host) {
 	// The probe leaves the ports to a member that waits for its start.
 	listens := probed && (!to.Facts.Unit.Running() || len(to.Facts.Unit.MainPIDs) > 0)
 	switch where := p.From + " -> " + p.To; {
-	case p.Trip.Data != "" || !listens:
+	case p.Trip.Data != "" || p.Trip.LostPercent > 0 || !listens:
 	case p.Trip.Error == "":
 		d.warn(diagnosis.NotChecked, where, fmt.Sprintf("the %s port of %s accepts connections, but it is unknown whether data arrives", p.Port, p.To),
 			"run muster doctor again when the member answers")
@@ -68,19 +69,35 @@ func (d *doctor) pair(p PairCheck, to *engine.Host) {
 	}
 }
 
-// lostPackets reports all routes that lose data as one finding, about the host that they have in common.
-func (d *doctor) lostPackets() {
-	var routes, common []string
+// routesWith returns the routes with a fault, and the hosts that all of them have in common.
+func (d *doctor) routesWith(hasFault func(probe.Trip) bool) (routes, common []string) {
 	for _, p := range d.report.Pairs {
-		if p.Trip.Data != probe.Lost {
+		if !hasFault(p.Trip) {
 			continue
 		}
 		if routes == nil {
-			common = []string{p.From, p.To}
+			common = slices.Compact([]string{p.From, p.To})
 		}
 		routes = slices.Compact(append(routes, p.From+" -> "+p.To))
 		common = slices.DeleteFunc(common, func(host string) bool { return host != p.From && host != p.To })
 	}
+	return routes, common
+}
+
+// packetLoss also finds the loss where no members run yet, whose connections status would read.
+func (d *doctor) packetLoss() {
+	routes, common := d.routesWith(func(t probe.Trip) bool { return t.LostPercent > 0 })
+	if routes == nil || len(d.status.Findings.With(diagnosis.LossyNetwork)) > 0 {
+		return
+	}
+	worst := slices.MaxFunc(d.report.Pairs, func(a, b PairCheck) int { return a.Trip.LostPercent - b.Trip.LostPercent }).Trip.LostPercent
+	measured := fmt.Sprintf("the ports are open, but up to %d%% of new connections lose a packet (%s)", worst, strings.Join(routes, ", "))
+	d.add(diagnosis.PacketLossOn(common, measured))
+}
+
+// lostPackets reports all routes that lose large packets as one finding, about the host that they have in common.
+func (d *doctor) lostPackets() {
+	routes, common := d.routesWith(func(t probe.Trip) bool { return t.Data == probe.Lost })
 	if routes == nil {
 		return
 	}

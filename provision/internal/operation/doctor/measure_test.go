@@ -1,10 +1,13 @@
 package doctor
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"muster/provision/internal/diagnosis"
+	"muster/provision/internal/engine"
 	"muster/provision/onhost/probe"
 )
 
@@ -92,5 +95,24 @@ func TestTheSickHostIsBlamed(t *testing.T) {
 		if got := strings.Join(found, ", "); got != test.want || d.report.Timeouts.ProposedElection != test.election {
 			t.Errorf("%s: found %q with %+v, want %q and %d ms", name, got, d.report.Timeouts, test.want, test.election)
 		}
+	}
+}
+
+func TestPacketLossIsNoClosedPort(t *testing.T) {
+	d := network(func(route string) probe.Trip {
+		if strings.Contains(route, "c") {
+			return probe.Trip{Median: time.Millisecond, LostPercent: 20}
+		}
+		return probe.Trip{Median: time.Millisecond, Data: probe.Delivered}
+	})
+	pairs := d.report.Pairs
+	d.report.Pairs, d.measured = nil, &Mesh{Hosts: map[string]probe.Measured{"a": {}, "b": {}, "c": {}}}
+	for _, p := range pairs {
+		d.pair(p, &engine.Host{})
+	}
+	d.packetLoss()
+	found := slices.Concat(d.report.Findings, d.report.Warnings)
+	if len(found) != 1 || found[0].Code != diagnosis.LossyNetwork || found[0].Where != "c" || !strings.Contains(found[0].What, "20%") {
+		t.Errorf("found %+v", found)
 	}
 }

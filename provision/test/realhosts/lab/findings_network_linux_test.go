@@ -24,6 +24,17 @@ func networkRows() []row {
 		says:  ofLossyHost,
 		fix:   func(s *scene, f provision.Finding) { s.follow(f); s.root("iptables -F INPUT", 1) },
 	}, {
+		code: "lossy-network", name: "without members", by: "doctor", long: true, spends: true,
+		cause: func(s *scene) { s.run("muster reset --data"); losePackets(s) },
+		says:  ofLossyHost,
+		fix: func(s *scene, _ provision.Finding) {
+			if out, _ := s.workstation.Run("muster doctor 2>&1"); strings.Contains(out, "cannot be reached") {
+				s.t.Errorf("doctor takes an open port for closed:\n%s", out)
+			}
+			s.root("iptables -F INPUT", 1)
+			s.run("muster apply")
+		},
+	}, {
 		code: "distant-leader", by: "doctor", long: true, spends: true,
 		cause: func(s *scene) {
 			s.edit(`server: \{`, "server: {binary: "+processes.Etcd(s.row)+", ")
