@@ -91,9 +91,10 @@ test-packages: build
 	  examples/lab/up; bin/muster apply --yes -f examples/lab/.state/muster-lab-test/inventory.yaml
 
 CODE ?=
-test-findings: build $(ROOTFS)/lab $(KUBERNETES)
+test-findings: build $(ROOTFS)/lab $(KUBERNETES) .cache/etcd/3.7
 	examples/lab/require strace:strace
-	$(LAB_TEST) -timeout 90m -lab.kubernetes $(abspath $(KUBERNETES))/bin $(TESTFLAGS) -run 'TestFindings/$(CODE)'
+	$(LAB_TEST) -timeout 90m -lab.kubernetes $(abspath $(KUBERNETES))/bin -lab.etcd $(abspath .cache/etcd/3.7/bin/etcd) \
+	  $(TESTFLAGS) -run 'TestFindings/$(CODE)'
 
 # The package differs from a released one in one constant: certificates may last only minutes.
 test-year: build $(NFPM) $(ROOTFS)/lab $(ROOTFS)/operator $(KUBERNETES) .cache/etcd/3.7

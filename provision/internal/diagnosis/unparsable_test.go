@@ -21,7 +21,7 @@ func TestUnparsableCertificates(t *testing.T) {
 		return []report.UnparsableCertificate{{Address: address, Reason: reason}}
 	}
 	for want, found := range map[string]Findings{
-		`at 192.0.2.9 is locked out: its certificate cannot be parsed ("odd"); give it a new certificate, `: seenBy(from("192.0.2.9", "odd"), nil),
+		`192.0.2.9 is locked out: its certificate cannot be parsed ("odd")`: seenBy(from("192.0.2.9", "odd"), nil),
 
 		"certificate without an address such as ::ffff:127.0.0.1": seenBy(from("192.0.2.9", mapped), from("192.0.2.9", mapped)),
 		"the client at a is locked out":                           seenBy(from(report.OwnMachine, mapped), from("192.0.2.1", mapped)),

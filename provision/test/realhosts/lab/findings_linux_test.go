@@ -33,7 +33,9 @@ type row struct {
 }
 
 func allRows() []row {
-	return slices.Concat(hostRows(), inventoryRows(), certificateRows(), conditionRows(), networkRows(), doctorRows(), apiServerRows(), dataRows())
+	return slices.Concat(
+		hostRows(), inventoryRows(), certificateRows(), conditionRows(), networkRows(), doctorRows(), apiServerRows(), dataRows(),
+	)
 }
 
 // exempt are the codes without a row, each with its reason.

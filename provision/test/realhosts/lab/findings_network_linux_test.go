@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 
-	"muster/kvserver/test/support/processes"
 	"muster/provision"
 )
 
@@ -37,7 +36,10 @@ func networkRows() []row {
 	}, {
 		code: "distant-leader", by: "doctor", long: true, spends: true,
 		cause: func(s *scene) {
-			s.edit(`server: \{`, "server: {binary: "+processes.Etcd(s.row)+", ")
+			if *etcdProgram == "" {
+				s.row.Skip("this row needs -lab.etcd")
+			}
+			s.edit(`server: \{`, "server: {binary: "+*etcdProgram+", ")
 			s.run("muster apply --yes-outage")
 			s.congest(s.leader(), 20_000)
 		},

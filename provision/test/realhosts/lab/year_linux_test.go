@@ -16,7 +16,7 @@ import (
 var (
 	operatorFiles = flag.String("lab.operator", "", "directory with the files of a host that has cron and Prometheus")
 	debianPackage = flag.String("lab.package", "", "package of a muster that accepts lifetimes of minutes")
-	etcdProgram   = flag.String("lab.etcd", "", "etcd 3.7, the other server of TestYear")
+	etcdProgram   = flag.String("lab.etcd", "", "etcd 3.7, the other server of TestYear and TestFindings")
 )
 
 // shortYear is the lifetime of the certificates. cron runs at most once a minute, and a run must
