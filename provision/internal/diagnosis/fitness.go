@@ -19,14 +19,22 @@ func fullDisks(c *cluster) (found Findings) {
 	return found
 }
 
+// LacksSpace judges the free bytes of the disk of a directory.
+func LacksSpace(name, dir string, free, needed int64) (_ Finding, lacks bool) {
+	return Finding{
+		Where: name, Code: DiskFull, Needs: DiskSpace, Next: status,
+		What:   fmt.Sprintf("only %d MiB are free for %s", free>>20, dir),
+		Remedy: fmt.Sprintf("free disk space until %d MiB are available", needed>>20),
+	}, free < needed
+}
+
 func fullDisk(c *cluster, h examinedHost) (_ Finding, isFull bool) {
-	f := Finding{Where: h.Name, Code: DiskFull, Needs: DiskSpace, Next: status}
+	f, lacksBytes := LacksSpace(h.Name, h.DataDir, h.Free, LowSpace)
 	around, ok := h.Environment.Get()
 	switch disks := around.Disks; {
 	case h.MissingMount != "": // that is the wrong disk
 		return f, false
-	case h.DiskBytes > 0 && h.Free < LowSpace:
-		f.What = fmt.Sprintf("only %d MiB are free for %s", h.Free>>20, h.DataDir)
+	case h.DiskBytes > 0 && lacksBytes:
 		f.Remedy = "free disk space: with a full disk the member stops; muster doctor lists data that was moved aside"
 	case ok && len(disks) > 0 && disks[0].Dir == h.DataDir && disks[0].lacksInodes():
 		f.What = fmt.Sprintf("only %d inodes are free for %s, so the member can hardly create files", *disks[0].Inodes, h.DataDir)

@@ -131,8 +131,8 @@ func Space(e *Exam) error {
 		{"uploads", "/var/tmp", programsMinimum, hasPrograms(e.Host)},
 	} {
 		free, known := e.Facts.Free[need.name]
-		if known && free < need.bytes && !need.fulfilled {
-			e.coded(diagnosis.DiskFull, fmt.Sprintf("only %d MiB are free for %s", free>>20, need.path), fmt.Sprintf("free disk space until %d MiB are available", need.bytes>>20))
+		if f, lacks := diagnosis.LacksSpace(e.Name, need.path, free, need.bytes); known && lacks && !need.fulfilled {
+			e.Found(f)
 		}
 	}
 	return nil
