@@ -133,6 +133,9 @@ func TestPodInAShell(t *testing.T) {
 		t.Fatal(err)
 	}
 	has("ActiveState=deactivating")
+	if got := run("ps() { return 127; }; unit_stop || echo failed"); got != "failed\n" {
+		t.Errorf("without ps, the stop of a member that runs has printed %q", got)
+	}
 	run("unit_stop")
 	has("LoadState=loaded", "ActiveState=inactive", "MainPID=0")
 	_ = member.Wait()

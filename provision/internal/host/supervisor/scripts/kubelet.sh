@@ -37,7 +37,8 @@ unit_start() {
 }
 unit_stop() (
 	[ -e "$unit_file" ] || exit 0
-	[ -e "$unit_manifest" ] || [ -n "$(unit_pid "$unit_data")" ] || exit 0
+	pid=$(unit_pid "$unit_data") || exit
+	[ -e "$unit_manifest" ] || [ -n "$pid" ] || exit 0
 	unit_without_kubelet unit_remove
 )
 unit_restart() { unit_launch "$unit_manifest" "$unit_data" unit_replace; }

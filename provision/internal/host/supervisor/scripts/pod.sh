@@ -11,8 +11,9 @@ unit_owns() (
 	[ -e "${unit_file-}" ] && search -qxF -e "    - --initial-advertise-peer-urls=${url%% *}" "$unit_file"
 )
 unit_pid() (
-	answers 1 ps -C etcd -o pid=,args= | while read -r pid args; do
-		if process_starter "$pid" >/dev/null && unit_owns "$pid" "$1" "$args"; then
+	processes=$(answers 1 ps -C etcd -o pid=,args=) || [ $? = 1 ] || exit
+	printf '%s\n' "$processes" | while read -r pid args; do
+		if [ -n "$pid" ] && process_starter "$pid" >/dev/null && unit_owns "$pid" "$1" "$args"; then
 			echo "$pid"
 			break
 		fi
@@ -20,7 +21,9 @@ unit_pid() (
 )
 unit_end() (
 	tries=0
-	while pid=$(unit_pid "$1") && [ -n "$pid" ]; do
+	while :; do
+		pid=$(unit_pid "$1") || exit # the member may still run
+		[ -n "$pid" ] || exit 0
 		case $tries in
 		0) kill "$pid" ;;
 		"${2:-100}") kill -9 "$pid" ;;
