@@ -216,6 +216,8 @@ func (p *parser) keepPart(r reader, s section.Section) {
 		p.Aside = append(p.Aside, AsideData{Path: s.Subject})
 	case "working": // any size shows that an operation is unfinished
 		p.WorkingBytes++
+	case "stored-on": // the table of mounts shows a tmpfs without stat
+		p.readStoredOn(s)
 	case "ps":
 		p.MissingTools = append(p.MissingTools, "ps with the option -C")
 	case "files", "checksums", "unit": // for a login user, who may not read all files

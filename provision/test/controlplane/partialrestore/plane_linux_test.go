@@ -64,6 +64,7 @@ func startPlane(t *testing.T, s setup) *plane {
 		return len(inventory) > 0
 	})
 	p.write("hosts/inventory.yaml", string(inventory)+"backup: {to: /var/lib/store, every: 1s}\n")
+	p.muster(t, "exec -- install -d -m 777 /var/lib/store")
 	p.muster(t, "apply --yes")
 	p.muster(t, "certs export --for kube-apiserver client")
 	p.etcd = regexp.MustCompile(`https://\S+`).FindString(p.muster(t, "kubeadm config"))

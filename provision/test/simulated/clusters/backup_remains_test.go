@@ -15,6 +15,7 @@ func TestBackupWithoutSnapshotShowsThatTheClusterExisted(t *testing.T) {
 			t.Parallel()
 			l := newLab(t, 1)
 			const to = "/var/lib/muster-test-store"
+			l.makeDirectory(to)
 			l.load("backup: {to: " + to + ", every: 1s, schedule: never}\n")
 			l.mustApply()
 			l.put(0, "k1", "v")

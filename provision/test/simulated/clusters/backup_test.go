@@ -1,6 +1,7 @@
 package clusters
 
 import (
+	"errors"
 	"net"
 	"os"
 	"path/filepath"
@@ -149,5 +150,15 @@ func TestBackupToAPlaceThatIsTaken(t *testing.T) {
 	}
 	if f, ok := err.(*provision.Failure); ok && len(f.Diagnoses) > 0 { //nolint:errorlint // the outermost one
 		t.Errorf("the hosts were asked about it: %+v", f.Diagnoses)
+	}
+}
+
+// makeDirectory creates a directory on each host, as an operator does for backup.to.
+func (l *lab) makeDirectory(dir string) {
+	l.t.Helper()
+	for _, h := range l.hosts {
+		if err := errors.Join(os.MkdirAll(h.Path(dir), 0o777), os.Chmod(h.Path(dir), 0o777)); err != nil {
+			l.t.Fatal(err)
+		}
 	}
 }

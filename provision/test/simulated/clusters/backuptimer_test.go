@@ -108,6 +108,7 @@ func TestBackupTimer(t *testing.T) {
 func TestFirstApplyNamesWhatIsOpen(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 2)
+	l.makeDirectory("/var/lib/store")
 	l.load("backup: {to: /var/lib/store}\nignoreWarnings: [no-alerts, no-renewal]\n")
 	if open := l.mustApply().Open; len(open) != 1 || open[0].Code != "ca-key-copy" {
 		t.Errorf("open: %+v", open)

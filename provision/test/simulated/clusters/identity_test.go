@@ -3,6 +3,7 @@ package clusters
 import (
 	"context"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -55,8 +56,16 @@ func TestMemberStartsWithoutTheSuffixOfItsToken(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 1)
 	id := l.mustApply().Status.ClusterID
-	l.console(l.hosts[0],
-		`sed -i -E 's/\+[0-9a-f]{16}//' /etc/systemd/system/musterd.service; systemctl daemon-reload; systemctl restart musterd`)
+	unit := l.hosts[0].Path("/etc/systemd/system/musterd.service")
+	text, err := os.ReadFile(unit)
+	suffix := regexp.MustCompile(`\+[0-9a-f]{16}`)
+	if err != nil || !suffix.Match(text) {
+		t.Fatalf("the unit has no suffix (%v): %s", err, text)
+	}
+	if err := os.WriteFile(unit, suffix.ReplaceAll(text, nil), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	l.console(l.hosts[0], "systemctl daemon-reload; systemctl restart musterd")
 	if report := l.mustApply(); report.Status.ClusterID != id {
 		t.Errorf("the cluster is %s, and was %s", report.Status.ClusterID, id)
 	}

@@ -120,6 +120,7 @@ func TestResetOfACopy(t *testing.T) {
 	const location = "/var/lib/muster-test-store"
 	const backup = "backup: {to: " + location + ", every: 1s}\n"
 	l := newLab(t, 2)
+	l.makeDirectory(location)
 	l.loadHosts(backup, l.hosts[0])
 	l.mustApply()
 	l.awaitArchived(l.put(0, "k1", "v"), 1)

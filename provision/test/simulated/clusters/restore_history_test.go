@@ -232,6 +232,7 @@ func TestApplyKnowsThatTheClusterExisted(t *testing.T) {
 func TestEmptyClusterDoesNotHideTheBackup(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 1)
+	l.makeDirectory("/var/lib/muster-test-store")
 	l.load("backup: {to: /var/lib/muster-test-store, every: 1s}\n")
 	l.mustApply()
 	l.awaitArchived(l.put(0, "k1", "v"), 1)

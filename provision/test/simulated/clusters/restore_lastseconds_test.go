@@ -15,6 +15,7 @@ import (
 func TestRestoreAtReachesTheLastSecondsBeforeARestore(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 1)
+	l.makeDirectory("/var/lib/muster-test-store")
 	l.load("backup: {to: /var/lib/muster-test-store, every: 10m}\n")
 	l.mustApply()
 	empty := l.mustBackup(snapshot.Place{Dir: l.dir, File: "s.db"})
