@@ -162,9 +162,9 @@ func examine(ctx context.Context, s *converge.State, o Options, unreachable []er
 		Unreachable: unreachable, HasFacts: hasFacts, Compare: true, APIServers: true, Fitness: true,
 		NoHashes: o.Quick, EtcdPrefix: o.EtcdPrefix, NewKubernetes: o.NewKubernetes,
 	})
-	// A host that does not answer may be installed.
 	isInstalled := slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return wasInstalled(h) || h.Facts.Record.Reclaimed() })
-	isNew := !isInstalled && found.OwnLedger().ClusterID == "" && len(found.Findings.Having(diagnosis.MayHaveExisted)) == 0
+	mayBeInstalled := isInstalled || slices.ContainsFunc(found.Hosts, func(h diagnosis.Host) bool { return h.IsUnreachable() })
+	isNew := !mayBeInstalled && found.OwnLedger().ClusterID == "" && len(found.Findings.Having(diagnosis.MayHaveExisted)) == 0
 	if _, _, err := s.PKI.OpenClient(); err != nil && isNew {
 		return nil, nil, err
 	}

@@ -41,7 +41,7 @@ func doctorOf(r *Result) string {
 		}
 		return all
 	}
-	failing, passing := r.Findings.ForDoctor()
+	failing, passing := diagnosis.ForDoctor(r.Evidence)
 	return fmt.Sprintf("  doctor: problems %v, warnings %v\n", codes(failing), codes(passing))
 }
 

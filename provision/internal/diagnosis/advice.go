@@ -36,13 +36,17 @@ func quorumFirst(c *cluster, shown []result) []result {
 	return slices.Concat(starts, away, rest)
 }
 
-// withObstructions turns a warning into a problem if a command that another finding names would refuse because of it.
-func withObstructions(c *cluster, all Findings) Findings {
-	steps := only(all, func(f Finding) bool {
-		needsPersonAnyway := slices.ContainsFunc(all, func(g Finding) bool { return g.Where == f.Where && !g.Warning && g.Needs != "" })
-		return !f.Refuses || f.Needs != Inspection || !needsPersonAnyway
+// withoutSideIssues leaves out why apply would refuse a host on which a person has to work anyway.
+func withoutSideIssues(shown []result) []result {
+	return only(shown, func(r result) bool {
+		needsPerson := slices.ContainsFunc(shown, func(g result) bool { return g.Where == r.Where && !g.Warning && g.Needs != "" })
+		return !r.Refuses || r.Needs != Inspection || !needsPerson
 	})
-	refused := only(c.hosts, func(h host) bool { return Findings(steps).refuse(h.Name) })
+}
+
+// withObstructions turns a warning into a problem if a command that another finding names would refuse because of it.
+func withObstructions(c *cluster, steps Findings) Findings {
+	refused := only(c.hosts, func(h host) bool { return steps.refuse(h.Name) })
 	// apply leaves out a minority of the hosts, and repairs the others.
 	minority := 2*(len(refused)+len(c.unreachable())) < len(c.hosts)
 	for i, f := range steps {

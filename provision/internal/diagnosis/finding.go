@@ -102,18 +102,3 @@ func (all Findings) first(is func(Finding) bool) (Finding, bool) {
 func (all Findings) has(codes ...Code) bool {
 	return slices.ContainsFunc(all, func(f Finding) bool { return slices.Contains(codes, f.Code) })
 }
-
-// ForDoctor returns the findings for which doctor exits with 1, and the warnings that it only shows.
-func (all Findings) ForDoctor() (failing, passing Findings) {
-	for _, f := range all {
-		switch {
-		case f.Code.Has(NotForDoctor):
-		case f.Code == HostUnfit && !all.ShowFitness(): // doctor examines all hosts itself then
-		case f.Warning && f.Code.Has(Ignorable|PassesDoctor):
-			passing = append(passing, f)
-		default:
-			failing = append(failing, f)
-		}
-	}
-	return failing, passing
-}

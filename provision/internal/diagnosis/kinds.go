@@ -142,7 +142,7 @@ func table() []rule {
 				Fix:     "Set it."},
 		}},
 		{find: unreachableHosts, hiddenBy: by(byOfflineWorkstation), kinds: []Kind{
-			{Code: HostUnreachable, Effects: MayHaveExisted, Alerts: []string{"MusterMemberDown"},
+			{Code: HostUnreachable, Alerts: []string{"MusterMemberDown"},
 				Cause: "SSH fails, or the host does not answer in time. [Work on the others goes " +
 					"on](rules-hosts.md#while-a-host-is-away).",
 				Fix: "Repair the access, start the machine, or enter a new one in the inventory."},

@@ -114,17 +114,36 @@ func insert(shown []result, r result) []result {
 }
 
 // Of returns the findings in the order in which to act on them. A cluster is healthy if all of them are warnings.
-func Of(e Evidence) Findings { return evaluate(withoutOutcasts(e), rules()) }
+func Of(e Evidence) Findings {
+	c := withoutOutcasts(e)
+	return inOrderOfRepair(c, withoutSideIssues(evaluate(c, rules())))
+}
+
+// ForDoctor returns the findings for which doctor exits with 1, and the warnings that it only shows.
+func ForDoctor(e Evidence) (failing, passing Findings) {
+	c := withoutOutcasts(e)
+	all := inOrderOfRepair(c, evaluate(c, rules()))
+	for _, f := range all {
+		switch {
+		case f.Code.Has(NotForDoctor):
+		case f.Code == HostUnfit && !all.ShowFitness(): // doctor examines all hosts itself then
+		case f.Warning && f.Code.Has(Ignorable|PassesDoctor):
+			passing = append(passing, f)
+		default:
+			failing = append(failing, f)
+		}
+	}
+	return failing, passing
+}
 
 // evaluate runs the rules in any order, and lets the table decide which of their findings are shown.
-func evaluate(c *cluster, all []*rule) Findings {
+func evaluate(c *cluster, all []*rule) (shown []result) {
 	found := map[*rule]Findings{}
 	for _, r := range all {
 		if r.find != nil {
 			found[r] = r.find(c)
 		}
 	}
-	var shown []result
 	for _, r := range slices.SortedFunc(maps.Keys(found), func(a, b *rule) int { return a.rank - b.rank }) {
 		visible := only(found[r], func(f Finding) bool {
 			return !slices.ContainsFunc(shown, func(higher result) bool { return higher.hides(c, r, f) })
@@ -133,5 +152,5 @@ func evaluate(c *cluster, all []*rule) Findings {
 			shown = insert(shown, result{f, r})
 		}
 	}
-	return inOrderOfRepair(c, shown)
+	return shown
 }

@@ -131,8 +131,8 @@ func (s *State) ExamineSetup(hosts []*engine.Host) (*preflight.Error, error) {
 	if !s.Findings.ShowFitness() {
 		checks = slices.Concat(fitness(), checks, []preflight.Check{preflight.Clock, preflight.AsRoot(preflight.UnclaimedData)})
 	}
-	failing, _ := s.Findings.ForDoctor()
-	if _, unhealthy := failing.First(); !unhealthy { // otherwise the findings say more about the data and the members
+	isProblem := func(f diagnosis.Finding) bool { return !f.Warning && f.Code != diagnosis.NotInstalled }
+	if !slices.ContainsFunc(s.Findings, isProblem) { // otherwise the findings say more about the data and the members
 		checks = append(checks, s.surveyor().checkQuota,
 			preflight.AsRoot(s.surveyor().checkPlacement, s.surveyor().checkMove, preflight.Interrupted, preflight.StoreKeys))
 	}

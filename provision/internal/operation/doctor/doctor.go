@@ -32,7 +32,7 @@ const readLimit = 20 * time.Second
 func Examine(ctx context.Context, r *converge.State, status Status) (*Report, error) {
 	r.Findings = status.Findings
 	d := &doctor{run: r, status: status}
-	d.report.Findings, d.report.Warnings = status.Findings.ForDoctor()
+	d.report.Findings, d.report.Warnings = diagnosis.ForDoctor(status.Evidence)
 	d.listHosts()
 	d.mixedVersions()
 	if _, wrong := r.Findings.Having(diagnosis.WrongData).Blocking(); wrong { // every further fix would be for the wrong hosts or data

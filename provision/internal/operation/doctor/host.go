@@ -101,8 +101,8 @@ func (d *doctor) installed(h *engine.Host) {
 			missing = append(missing, want)
 		}
 	}
-	// apply is the fix of these findings, too, and installs all files.
-	isShown := d.diagnosed(h.Name, diagnosis.InstallationDiffers, diagnosis.CannotStart, diagnosis.WouldNotStart, diagnosis.MemberStopped)
+	// These findings name the missing files, and the same fix.
+	isShown := d.diagnosed(h.Name, diagnosis.InstallationDiffers, diagnosis.CannotStart, diagnosis.WouldNotStart)
 	some := len(missing) < count
 	switch {
 	case f.Unit.Loaded && (len(missing) == 0 || isShown):
