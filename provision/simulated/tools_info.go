@@ -9,6 +9,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,6 +25,7 @@ func statTool(c *call) error {
 	f := c.flags()
 	format := f.StringP("format", "c", "", "")
 	follow := f.BoolP("dereference", "L", false, "")
+	ofFileSystem := f.BoolP("file-system", "f", false, "")
 	if err := c.parse(f); err != nil {
 		return err
 	}
@@ -35,6 +37,10 @@ func statTool(c *call) error {
 		info, err := c.stat(name, *follow)
 		if err != nil {
 			failed = exitStatusOf(c.finish(err))
+			continue
+		}
+		if *ofFileSystem { // only its type is simulated: the real one would be that of the test's machine
+			fmt.Fprintln(c.out, directive.ReplaceAllString(strings.ReplaceAll(*format, "%T", "ext2/ext3"), "?"))
 			continue
 		}
 		line, err := c.describe(*format, name, info, *follow)
@@ -434,3 +440,5 @@ func flockTool(c *call) error {
 	}
 	return c.nested(c.userShell, words)
 }
+
+var directive = regexp.MustCompile(`%.`)
