@@ -40,7 +40,7 @@ func networkRows() []row {
 				s.row.Skip("this row needs -lab.etcd")
 			}
 			s.edit(`server: \{`, "server: {binary: "+*etcdProgram+", ")
-			s.run("muster apply --yes-outage")
+			s.run("muster apply --yes-outage lab")
 			s.congest(s.leader(), 20_000)
 		},
 		says: "muster ctl -- move-leader",
