@@ -399,7 +399,7 @@ func table() []rule {
 		{find: packetLoss, kinds: []Kind{
 			{Code: LossyNetwork,
 				Cause:   "A link between two members is losing 5% or more of its packets.",
-				Warning: "yes",
+				Warning: alwaysWarning,
 				Fix:     "Check the interface, the cable and the switch port of the host."},
 		}},
 		{find: laggingMembers, hiddenBy: by(onSameHost(MemberLags)), kinds: []Kind{
@@ -544,7 +544,7 @@ func table() []rule {
 			{Code: ClientUnparsable,
 				Cause: "musterd has refused a client in the last ten minutes, because it cannot parse its certificate, " +
 					"such as one with the address `::ffff:127.0.0.1`.",
-				Warning: "yes",
+				Warning: alwaysWarning,
 				Fix:     "Give it a new one."},
 		}},
 		{find: behindHosts, hiddenBy: by(noPKI)},
@@ -598,7 +598,7 @@ func table() []rule {
 				Fix:   "Correct the MTU."},
 			{Code: DistantLeader, Only: Doctor, Effects: PassesDoctor,
 				Cause:   "The leader of an etcd is [far from a quorum](sizing.md#network), and another member is near one.",
-				Warning: "yes",
+				Warning: alwaysWarning,
 				Fix:     "`ctl -- move-leader`"},
 			{Code: ShortTimeouts, Only: Doctor,
 				Cause: "The timeouts are too short for the disks or the network.",

@@ -41,15 +41,15 @@ func (d *doctor) judgeMeasurements() {
 }
 
 func (d *doctor) disk(host, dir string, s probe.Sync) {
+	slow, isSlow := diagnosis.SlowFsync(host, dir, s.P99, " at the 99th percentile")
 	switch {
 	case d.diagnosed(host, diagnosis.DiskHangs):
 	case s.Hangs:
-		d.find(diagnosis.DiskHangs, host, fmt.Sprintf("the disk of %s hangs: %s", dir, s.Error), "check the volume, and run muster exec "+host+" -- dmesg")
+		d.add(diagnosis.HangingDisk(host, dir, s.Error))
 	case s.Error != "":
 		d.find(diagnosis.NotChecked, host, "cannot measure the disk, so its speed is unknown: "+s.Error, "")
-	case s.P99 > diagnosis.SyncTarget && !d.diagnosed(host, diagnosis.SlowDisk):
-		d.find(diagnosis.SlowDisk, host, fmt.Sprintf("fsync on the disk of %s takes %v at the 99th percentile, more than %v", dir, round(s.P99), diagnosis.SyncTarget),
-			"remove other load from this disk, or put the data on a dedicated SSD (server.dataDir); every write waits for fsync")
+	case isSlow && !d.diagnosed(host, diagnosis.SlowDisk):
+		d.add(slow)
 	}
 }
 

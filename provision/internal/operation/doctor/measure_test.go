@@ -39,7 +39,7 @@ func TestTimeoutsAreProposed(t *testing.T) {
 func TestDiskJustAboveTheLimit(t *testing.T) {
 	d := &doctor{}
 	d.disk("a", "/data", probe.Sync{P99: 10320 * time.Microsecond})
-	if found := d.report.Findings; len(found) != 1 || !strings.Contains(found[0].What, "takes 11ms at the 99th percentile, more than 10ms") {
+	if found := d.report.Findings; len(found) != 1 || !strings.Contains(found[0].What, "takes 10.4ms at the 99th percentile, more than 10ms") {
 		t.Errorf("found %+v", found)
 	}
 }
