@@ -115,7 +115,12 @@ func printCheckup(w io.Writer, c *provision.Checkup) {
 			hosts.AppendRow(table.Row{h.Name, "-", "-", "-", "-", "-", "-"})
 			continue
 		}
-		hosts.AppendRow(table.Row{h.Name, h.Machine, h.Systemd, h.ClockOffset.Round(time.Millisecond), humanize.IBytes(uint64(max(0, h.Free))), short(h.Sync.Median), short(h.Sync.P99)})
+		free := humanize.IBytes(uint64(max(0, h.Free)))
+		if h.FreeUnknown {
+			free = "-"
+		}
+		offset := h.ClockOffset.Round(time.Millisecond)
+		hosts.AppendRow(table.Row{h.Name, h.Machine, h.Systemd, offset, free, short(h.Sync.Median), short(h.Sync.P99)})
 	}
 	printTable(w, hosts)
 	printWays(w, c.Hosts)
@@ -142,7 +147,7 @@ func printCheckup(w io.Writer, c *provision.Checkup) {
 	printAside(w, c.Aside)
 	printFindings(w, checkupFinding, slices.Concat(c.Warnings, c.Findings))
 	if len(c.Findings) == 0 {
-		fmt.Fprintln(w, "no problems found")
+		fmt.Fprintln(w, countCauses(c, " found"))
 	}
 }
 

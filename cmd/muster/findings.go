@@ -37,7 +37,7 @@ func sameCauses(found []provision.Finding) [][]provision.Finding {
 
 func sharedCause(f provision.Finding) string { return withoutHost(f, cmp.Or(f.Cause, f.What)) }
 
-// printFindings prints each cause once, with all hosts that have it and the fix for the first one.
+// printFindings prints each cause once, with all hosts that have it.
 func printFindings(w io.Writer, format string, found []provision.Finding) {
 	for _, same := range sameCauses(found) {
 		first, text := same[0], strings.ReplaceAll(sharedCause(same[0]), hostMark, joined(same, hostOf))
@@ -53,8 +53,18 @@ func printFindings(w io.Writer, format string, found []provision.Finding) {
 				text += "\n  " + hostOf(f) + ": " + f.Quote
 			}
 		}
-		fmt.Fprintf(w, format, text, orDash(first.Remedy))
+		fmt.Fprintf(w, format, text, sharedFix(same))
 	}
+}
+
+// sharedFix returns the fix for the first host, and names the hosts that it leaves out.
+func sharedFix(same []provision.Finding) string {
+	fix := same[0].Remedy
+	others := slices.DeleteFunc(slices.Clone(same), func(f provision.Finding) bool { return f.Remedy == fix })
+	if len(others) > 0 {
+		return fix + "; do the same for " + joined(others, hostOf)
+	}
+	return orDash(fix)
 }
 
 const hostMark = "\x00"

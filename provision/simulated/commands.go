@@ -26,7 +26,7 @@ func (c Command) String() string { return strings.Join(append([]string{c.Name}, 
 // RecordCommands records the commands of all scripts until stop is called, which returns them in the order of their starts.
 // Those of one pipeline start in any order. A command that another one runs, as sudo or timeout do, is listed after that one.
 func (h *Host) RecordCommands() (stop func() []Command) {
-	l, recorded := &h.commands, new([]Command)
+	l, recorded := h.commands, new([]Command)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.recordings = append(l.recordings, recorded)

@@ -60,7 +60,7 @@ type Host struct {
 	ssh    *sshServer
 	faults *faultBox
 
-	commands commandLog
+	commands *commandLog
 
 	hasKubelet bool
 
@@ -81,7 +81,7 @@ func StartHost(opts HostOptions) (*Host, error) {
 	}
 	h := &Host{
 		name: opts.Name, address: opts.Address, doas: opts.Doas, lenient: opts.Lenient, log: opts.Log.With("host", opts.Name),
-		faults: &faultBox{noContainers: !opts.Kubelet}, hasKubelet: opts.Kubelet,
+		faults: &faultBox{noContainers: !opts.Kubelet}, commands: &commandLog{}, hasKubelet: opts.Kubelet,
 	}
 	h.ssh = &sshServer{host: h, user: opts.User, login: opts.AuthorizedKey, conns: map[net.Conn]struct{}{}, off: make(chan struct{})}
 	if err := h.prepare(opts); err != nil {

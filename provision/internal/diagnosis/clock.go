@@ -62,8 +62,9 @@ func clocks(c *cluster) (found Findings) {
 	}
 	for _, h := range c.examined {
 		f, isWrong := WrongClock(h.Name, h.Facts, all, c.Now)
-		// Connections from before the fault keep a member in the cluster.
-		f.Warning = f.Next == status || h.Serves()
+		// Connections from before the fault keep a member in the cluster, and no clock stops a unit.
+		keepsMemberDown := f.Next != status && h.Started && !h.Serves()
+		f.Warning = !keepsMemberDown
 		if isWrong && (f.Where != Cluster || !slices.ContainsFunc(found, func(g Finding) bool { return g.Where == Cluster })) {
 			found = append(found, f)
 		}
@@ -97,9 +98,13 @@ func WrongClock(name string, own Facts, all []HostClock, now time.Time) (_ Findi
 }
 
 func (c HostClock) String() string {
+	const day = 24 * time.Hour
 	direction, unit := "ahead of", time.Second
 	if c.Offset < 0 {
 		direction = "behind"
+	}
+	if days := c.Offset.Abs().Round(day) / day; days > 2 {
+		return fmt.Sprintf("%d days %s the workstation's clock", days, direction)
 	}
 	if c.Offset.Abs() < 2*clockLimit { // "1s" would seem to be within the limit
 		unit = 100 * time.Millisecond

@@ -76,8 +76,10 @@ func TestIncidentsOnHosts(t *testing.T) {
 		"no clock battery": {[]accident{on("abc", waits), on("abc", boots(-100*day))},
 			"a " + setsClock("a") + "; b " + setsClock("b") + "; c " + setsClock("c")},
 		"past the end of the certificates": {[]accident{on("c", waits), on("c", boots(400*day))}, "c " + setsClock("c")},
-		"no battery, old connections":      {[]accident{on("c", boots(-100*day))}, "c " + setsClock("c") + " warning"},
-		"days off, valid certificates":     {[]accident{on("abc", boots(-3*day))}, "cluster clock-differs: status (clock) warning"},
+		"no battery, and stopped": {[]accident{on("c", stops), on("c", boots(-100*day))},
+			"c " + setsClock("c") + "; c member-stopped: apply (earlier-fix)"},
+		"no battery, old connections":  {[]accident{on("c", boots(-100*day))}, "c " + setsClock("c") + " warning"},
+		"days off, valid certificates": {[]accident{on("abc", boots(-3*day))}, "cluster clock-differs: status (clock) warning"},
 		"authentication, and Kubernetes": {
 			[]accident{on("a", func(h *machine) { h.answer.Denied = true }), runs(APIServer{NoStore: true, Delivered: true})},
 			"cluster auth-denied: " + strings.TrimPrefix(grantRoot(pki.HealthcheckUser, apiServerUser).String(), "muster ") + " (password)",

@@ -48,6 +48,9 @@ func (h *Host) BeginRecord(ctx context.Context) {
 // RecordFailure is for work on a host that is no step.
 func (h *Host) RecordFailure() { h.run.record.failed.Store(true) }
 
+// ErrIncomplete matches the error of an operation that has succeeded on all hosts that it has not left out.
+var ErrIncomplete = errors.New("hosts were left out")
+
 // EndRecord tells all controllers how the run has ended, unless it has changed none, and no member.
 func (r *Run) EndRecord(incomplete bool) {
 	locked := slices.ContainsFunc(r.Hosts, func(h *Host) bool { return h.lock != nil })
@@ -58,7 +61,7 @@ func (r *Run) EndRecord(incomplete bool) {
 	switch {
 	case errors.Is(r.hooks.err, context.Canceled):
 		operation.Result = "interrupted"
-	case r.hooks.err != nil || r.record.failed.Load():
+	case r.hooks.err != nil && !errors.Is(r.hooks.err, ErrIncomplete), r.record.failed.Load():
 		operation.Result = "failed"
 	case incomplete:
 		operation.Result = "incomplete"

@@ -38,6 +38,9 @@ func (e *IncompleteError) Error() string {
 // Unwrap gives errors.Is and errors.As the causes.
 func (e *IncompleteError) Unwrap() error { return e.LeftOut }
 
+// Is lets the record of the operation tell this error from a failure.
+func (*IncompleteError) Is(target error) bool { return target == engine.ErrIncomplete }
+
 // Hint says what to do about it.
 func (e *IncompleteError) Hint() string {
 	first := e.LeftOut[0]

@@ -105,7 +105,9 @@ func (d *doctor) listHosts() {
 		}
 		if check.Reached {
 			f := h.Facts
-			check.Machine, check.Systemd, check.ClockOffset, check.Free = f.Machine, f.Systemd, f.ClockOffset, f.Free["data"]
+			free, isKnown := f.Free["data"]
+			check.Machine, check.Systemd, check.ClockOffset = f.Machine, f.Systemd, f.ClockOffset
+			check.Free, check.FreeUnknown = free, !isKnown
 			for _, kept := range f.Aside {
 				aside := Aside{Host: h.Name, Path: kept.Path, Bytes: kept.Bytes, Delete: fmt.Sprintf("muster exec %s -- rm -rf %s", h.Name, shellword.Quote(kept.Path))}
 				d.report.Aside = append(d.report.Aside, aside)

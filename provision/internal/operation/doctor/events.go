@@ -42,7 +42,8 @@ func (d *doctor) lastDay(ctx context.Context, h *engine.Host) {
 	entries, err := readLog(ctx, h, time.Now().Add(h.Facts.ClockOffset-eventWindow))
 	switch {
 	case err != nil:
-		d.warn(diagnosis.NotChecked, h.Name, "the events of the last day are unknown: "+err.Error(), fix)
+		d.warn(diagnosis.NotChecked, h.Name, "the events of the last day are unknown: "+err.Error(),
+			"repair what keeps the log from being read; for the error, "+fix)
 	case len(entries) == maxLogLines:
 		d.warn(diagnosis.NotChecked, h.Name, "the log has too many events; those before "+entries[0].Time.Format(time.RFC3339)+" are not listed", fix)
 	}

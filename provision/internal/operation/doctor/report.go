@@ -38,6 +38,8 @@ type HostCheck struct {
 	ClockOffset time.Duration `json:"clockOffsetNanoseconds"`
 	// Free is on the disk of the data directory, in bytes.
 	Free int64 `json:"free"`
+	// FreeUnknown reports that the host has answered, but has not said how much is free.
+	FreeUnknown bool `json:"freeUnknown,omitzero"`
 	// Sync is what flushing a small write to that disk takes.
 	Sync probe.Sync `json:"sync"`
 }

@@ -96,6 +96,15 @@ func (l *lab) hostFiles(i int) map[string]string {
 	return files
 }
 
+func TestDoctorDoesNotCallAnUnreadDiskFull(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 2)
+	l.hosts[1].Inject(simulated.Faults{FailCommands: map[string]string{"df": "df: Input/output error"}})
+	if hosts := l.doctor().Hosts; hosts[0].FreeUnknown || !hosts[1].FreeUnknown {
+		t.Errorf("df fails on the second host: %+v", hosts)
+	}
+}
+
 func TestDoctorBeforeInstallation(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 2)

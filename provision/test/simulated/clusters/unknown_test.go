@@ -104,6 +104,9 @@ func TestWorkGoesOnWhileAHostIsAway(t *testing.T) {
 	if v := l.status().Verdict; !strings.Contains(v.Text, "2 of 3 members; one more failure stops it") {
 		t.Errorf("verdict: %+v", v)
 	}
+	if all := l.status().Operations; len(all) == 0 || all[0].Result != "incomplete" {
+		t.Errorf("the record of an apply that has left out a host: %+v", all)
+	}
 	_, err = provision.RenewCertificates(l.context(), l.cluster, l.opts, provision.Renewal{All: true})
 	l.mustLeaveOut(err, "controller-0")
 
