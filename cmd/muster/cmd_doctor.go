@@ -77,7 +77,8 @@ func (a *app) doctor(ctx context.Context, cluster *inventory.Cluster, flags oper
 		return err
 	}
 	if len(checkup.Findings) > 0 {
-		return a.withFirstFix(fmt.Errorf("%w %s", errFindings, countCauses(checkup, "")), checkup.Findings)
+		counts := strings.TrimPrefix(countCauses(checkup, ""), "no problems, ") // an error does not begin with good news
+		return a.withFirstFix(fmt.Errorf("%w %s", errFindings, counts), checkup.Findings)
 	}
 	return nil
 }

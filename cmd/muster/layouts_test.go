@@ -268,14 +268,13 @@ func (s *simulatedLayout) newKey(file string) ssh.PublicKey {
 
 var panicLine = regexp.MustCompile(`(?m)^(panic|fatal error): `)
 
-// onlySlow reports a result of doctor whose only problems come from a busy machine.
+// onlySlow reports a result of doctor whose only findings come from a busy machine.
 func onlySlow(out []byte) bool {
 	var checkup provision.Checkup
 	if json.NewDecoder(bytes.NewReader(out)).Decode(&checkup) != nil {
 		return false
 	}
-	problems := slices.DeleteFunc(checkup.Findings, func(f provision.Finding) bool { return f.Warning })
-	return len(problems) > 0 && !slices.ContainsFunc(problems, func(f provision.Finding) bool {
+	return len(checkup.Findings) > 0 && !slices.ContainsFunc(checkup.Findings, func(f provision.Finding) bool {
 		return !strings.HasPrefix(f.Code, "slow-") && f.Code != "short-timeouts"
 	})
 }

@@ -80,8 +80,12 @@ func parseRecord(line string) record {
 
 func (r record) isAnswer(errorText []string) bool {
 	const brokenPipe = 128 + 13
+	// A command that inherits an ignored SIGPIPE is not killed, and complains instead.
+	complainsOfPipe := len(errorText) > 0 && !slices.ContainsFunc(errorText, func(line string) bool {
+		return !strings.Contains(line, r.command) || !strings.Contains(strings.ToLower(line), "broken pipe")
+	})
 	switch {
-	case r.status == brokenPipe: // head has had enough; if the reader has failed, it says so itself
+	case r.status == brokenPipe || complainsOfPipe: // head has had enough; if the reader has failed, it says so itself
 		return true
 	case r.expects == missing: // 126 and 127 have the same words, for a missing library of the command itself
 		return r.status <= 2 && len(errorText) > 0 && !slices.ContainsFunc(errorText, isOtherThanMissing)

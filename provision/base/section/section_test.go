@@ -15,6 +15,7 @@ func TestAnswersAndFailures(t *testing.T) {
 		`x=$(must tool 1 bus)`:                                  "tool exited with status 1: bus",
 		`must tool 1 bus | while read -r _; do :; done`:         "tool exited with status 1: bus",
 		`must tool 1 first; must tool 2 second`:                 "tool exited with status 1: first",
+		`trap '' PIPE; must yes | must head -n 1`:               "",
 		`must yes | must head -n 1`:                             "",
 		`answers 3,4 tool 4`:                                    "",
 		`answers 3,4 tool 1`:                                    "tool exited with status 1",
