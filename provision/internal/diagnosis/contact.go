@@ -5,8 +5,12 @@ import (
 	"time"
 )
 
-// A leader has heard a member within RecentContact, and has lost it after lostContact.
-const RecentContact, lostContact = time.Second, 5 * time.Second
+const (
+	// RecentContact is the time within which a leader has heard a member that is in contact.
+	RecentContact = time.Second
+	// lostContact is the silence after which the leader has lost the member.
+	lostContact = 5 * time.Second
+)
 
 // contact is what a serving leader knows of a member. It is zero if no leader has told.
 type contact struct {

@@ -27,8 +27,8 @@ type rule struct {
 type stage int
 
 const (
-	// damage is what is wrong with the cluster that the inventory describes.
-	damage stage = iota
+	// A rule without a stage says what is wrong with the cluster that the inventory describes.
+	_ stage = iota
 	// identity is whose cluster this is. Nothing can be said about damage while that is in doubt.
 	identity
 	// rebuilding is damage that only recover or restore can repair.

@@ -36,7 +36,8 @@ func TestShufflingTheRulesChangesNothing(t *testing.T) {
 		random.Shuffle(len(shuffled), func(a, b int) { shuffled[a], shuffled[b] = shuffled[b], shuffled[a] })
 		c := withoutOutcasts(e)
 		for range 2 { // the second run would see what a rule has left behind
-			if got := inOrderOfRepair(c, withoutSideIssues(evaluate(c, shuffled))); !reflect.DeepEqual(got, want) {
+			got := inOrderOfRepair(c, withoutSideIssues(evaluate(c, shuffled)))
+			if !reflect.DeepEqual(got, want) { //nolint:govet // the errors in both are those of one evidence
 				t.Errorf("incident %d:\n got %s\nwant %s", i, summary(got), summary(want))
 			}
 		}

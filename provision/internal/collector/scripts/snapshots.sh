@@ -6,7 +6,7 @@ list_snapshots() (
 	section snapshot-directories
 	if_exists ls -A -- "$@" >/dev/null # a pattern also finds nothing in a directory that cannot be read
 	for dir in "$@"; do
-		[ ! -f "$dir" ] || must ls -A -- "$dir/" # a file in its place is no empty directory
+		[ ! -f "$dir" ] || (must cd "$dir") # a file in its place is no empty directory
 		for file in "$dir/$cluster"-* "$dir/.$cluster".*; do
 			[ -e "$file" ] || continue
 			section snapshot-file "$file"

@@ -152,7 +152,7 @@ func TestParseFacts(t *testing.T) {
 		RestartPending: true, Serving: Endpoints{"https://c:2379", "http://m:2381"},
 		ClockOffset: 450 * time.Millisecond, ClockError: 50 * time.Millisecond,
 	}
-	if !reflect.DeepEqual(got, want) {
+	if !reflect.DeepEqual(got, want) { //nolint:govet // no error is wanted
 		t.Errorf("facts\n%+v\nwant\n%+v", got, want)
 	}
 }
