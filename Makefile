@@ -123,6 +123,8 @@ test-suites:
 SCRIPTS = $(shell git grep -lE '^.!.*\b(ba)?sh\b' -- ':!*.go' ':!*.md' ':!*.txtar' ':!*.golden' ':!*.tmpl')
 SCRIPTS += $(shell git ls-files '*.sh' ':!*/scripts/*')
 EMBEDDED = $(shell git ls-files '*/scripts/*.sh')
+# Past its limit git finds no renames, and the old lines of a moved file would count as new.
+lint: export GIT_CONFIG_PARAMETERS = 'diff.renameLimit=0'
 lint: $(LINT) $(APIDIFF) ## check the released Go API; run golangci-lint and shellcheck
 	.ci/apidiff $(abspath $(APIDIFF)) $(RELEASED)
 	$(GO) vet -tags clients,grpcnotrace ./...

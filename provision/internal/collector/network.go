@@ -37,6 +37,20 @@ func (c *reader) doubtPeerPorts(ctx context.Context, seen diagnosis.Evidence, do
 	return found.Load()
 }
 
+// listensForPeers asks the member's own host.
+func listensForPeers(ctx context.Context, h *Host, seen *diagnosis.Host) bool {
+	facts := seen.Facts.OrZero()
+	if !facts.Running {
+		return false
+	}
+	hasSocket := isBound(h.Facts, facts.InstalledPeerURL)
+	err := through(h).listens(ctx, facts.InstalledPeerURL)
+	if err != nil && seen.Serves() && hasSocket { // a firewall may refuse, or the member has just stopped
+		return through(h).listens(ctx, h.Serving.ClientURL) == nil
+	}
+	return err == nil || (errors.Is(err, errNoConnection) && hasSocket) // a firewall can also drop the host's own packets
+}
+
 // findClosedPorts tries the peer ports between running members, if one of these does not serve, or a first try has failed.
 func (c *reader) findClosedPorts(ctx context.Context, seen diagnosis.Evidence) {
 	suspect := func(h diagnosis.Host) bool { return h.Facts.OrZero().Running && !h.Serves() }
@@ -44,17 +58,7 @@ func (c *reader) findClosedPorts(ctx context.Context, seen diagnosis.Evidence) {
 	if !slices.ContainsFunc(seen.Hosts, suspect) && (!c.o.Inspects || !c.doubtPeerPorts(ctx, seen, &doubted)) {
 		return
 	}
-	listens := func(i int) bool {
-		if !seen.Hosts[i].Facts.OrZero().Running {
-			return false
-		}
-		at := seen.Hosts[i].Facts.OrZero().InstalledPeerURL
-		err := through(c.hosts[i]).listens(ctx, at)
-		if err != nil && seen.Hosts[i].Serves() && isBound(c.hosts[i].Facts, at) { // a firewall may refuse, or the member has just stopped
-			return through(c.hosts[i]).listens(ctx, c.hosts[i].Serving.ClientURL) == nil
-		}
-		return err == nil || (errors.Is(err, errNoConnection) && isBound(c.hosts[i].Facts, at)) // a firewall can also drop the host's own packets
-	}
+	listens := func(i int) bool { return listensForPeers(ctx, c.hosts[i], &seen.Hosts[i]) }
 	open := make([]bool, len(c.hosts))
 	c.each(func(h *Host, _ *diagnosis.Host) { i := slices.Index(c.hosts, h); open[i] = listens(i) })
 	c.each(func(from *Host, to *diagnosis.Host) {

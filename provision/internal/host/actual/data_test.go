@@ -63,7 +63,9 @@ func TestMountsBehindLinks(t *testing.T) {
 	const machine = `mkdir -p ssd etc/systemd/system; ln -s ssd near; ln -s "$PWD/gone/etcd" far
 printf '%s\n' "LABEL=a $PWD/ssd/ ext4 nofail" "LABEL=b $PWD/spare ext4 noauto" >etc/fstab
 echo "Where=$PWD/gone" >etc/systemd/system/gone.mount
-for datadir in "$PWD/near/data" "$PWD/far/data" "$PWD/spare/data" "$PWD/ssd2"; do echo "<$(planned_mounts "$(real_path "$datadir")")>"; done`
+for datadir in "$PWD/near/data" "$PWD/far/data" "$PWD/spare/data" "$PWD/ssd2"; do
+	echo "<$(planned_mounts "$(real_path "$datadir")")>"
+done`
 	cmd := exec.Command("sh", "-c", section.Functions+strings.ReplaceAll(pathFunctions, " /etc/", " etc/")+machine)
 	cmd.Dir = dir
 	out, err := cmd.CombinedOutput()

@@ -129,7 +129,10 @@ func TestParseFacts(t *testing.T) {
 	}
 	want := Facts{
 		Machine: "x86_64", Kernel: "Linux", Systemd: 252, MissingTools: []string{"flock"}, HasUser: true, OwnUser: true,
-		Unit: UnitFact{Loaded: true, Active: "active", Sub: "running", Result: "success", Enabled: true, MainPIDs: []int{815, 816}, NeedsReload: true, Restarts: 2},
+		Unit: UnitFact{
+			Loaded: true, Active: "active", Sub: "running", Result: "success", Enabled: true,
+			MainPIDs: []int{815, 816}, NeedsReload: true, Restarts: 2,
+		},
 		Sockets: []Socket{
 			{netip.MustParseAddrPort("127.0.0.1:2379"), `("musterd",pid=815,fd=9)`, 815},
 			{netip.MustParseAddrPort("[::]:22"), `("sshd",pid=400,fd=3)`, 400},
@@ -220,7 +223,9 @@ func TestLinksHaveTheChecksumOfTheirFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	sum := func(content string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(content))) }
-	for name, want := range map[string]string{"program": sum("x"), "relative": sum("x"), "absolute": sum("x"), "other": sum("y"), "broken": ""} {
+	for name, want := range map[string]string{
+		"program": sum("x"), "relative": sum("x"), "absolute": sum("x"), "other": sum("y"), "broken": "",
+	} {
 		if got := facts.Files[in(name)].SHA256; got != want {
 			t.Errorf("%s has the checksum %q, want %q", name, got, want)
 		}
