@@ -45,7 +45,11 @@ func conditionRows() []row {
 			behind := (leader + 1) % behindBastion // the rules of that host have to stay
 			s.root(throttlePeers, behind)
 			for range 100 {
-				s.put(leader, "/registry/large", strings.Repeat(rand.Text(), 4000))
+				var value strings.Builder // random throughout, because the members compress what they send
+				for range 4000 {
+					value.WriteString(rand.Text())
+				}
+				s.put(leader, "/registry/large", value.String())
 			}
 			relieve = func() { s.root("iptables -F INPUT", behind) }
 		},

@@ -112,7 +112,12 @@ func (s *scene) holdLock() (release func()) {
 
 func (s *scene) forgetRenewals() {
 	s.edit(", no-renewal", "")
-	s.sh(`{ grep -rlZ renewalRun . || true; } | xargs -0r sed -i -E 's/("renewalRun": *")[0-9]{4}/\12001/'`) // an earlier row may have renewed
+	// An earlier row may have renewed, and the hosts record that, too.
+	const backdate = `{ grep -rlZ renewalRun . || true; } | xargs -0r sed -i -E 's/("renewalRun": *")[0-9]{4}/\12001/'`
+	s.sh(backdate)
+	for i := range s.names {
+		s.root("[ -d /etc/muster ] || exit 0; cd /etc/muster; "+backdate, i)
+	}
 }
 
 // hideSharedDir moves the backup to a directory, and gives one host its own disk there.
