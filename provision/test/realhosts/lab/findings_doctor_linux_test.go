@@ -115,8 +115,10 @@ func (s *scene) forgetRenewals() {
 	// An earlier row may have renewed, and the hosts record that, too.
 	const backdate = `{ grep -rlZ renewalRun . || true; } | xargs -0r sed -i -E 's/("renewalRun": *")[0-9]{4}/\12001/'`
 	s.sh(backdate)
-	for i := range s.names {
-		s.root("[ -d /etc/muster ] || exit 0; cd /etc/muster; "+backdate, i)
+	for i, machine := range s.machines {
+		if machine != nil {
+			s.root("[ -d /etc/muster ] || exit 0; cd /etc/muster; "+backdate, i)
+		}
 	}
 }
 
