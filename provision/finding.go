@@ -111,7 +111,7 @@ func failOnLostWrites(s *converge.State) func(context.Context) error {
 			return ctx.Err()
 		case found:
 			return engine.Local(hint.Add(errors.New(f.What), f.Remedy))
-		case !slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Serves() }):
+		case !seen.Serves():
 			return engine.Local(hint.Add(errors.New("it is not known whether the members were rolled back: none of them answers now"),
 				"run muster status"))
 		}

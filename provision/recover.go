@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/operation/recovery"
 	"muster/provision/internal/operation/restore"
@@ -125,7 +124,7 @@ func saveCopy(ctx context.Context, o Options, how RecoverOptions, r *recovery.Re
 	}
 	r.Operation = "restore" // so its hooks run before the members stop
 	stopped.hosts = r.Only(func(h *engine.Host) bool { return h.Facts.MemberRuns() })
-	stopped.served = slices.ContainsFunc(r.Readings.Hosts, func(h diagnosis.Host) bool { return h.Serves() })
+	stopped.served = r.Readings.Serves()
 	err = r.Do(ctx, engine.Once("stop", r.Stop))
 	if r.File != "" && !r.ChangesServer { // Stop has saved data that was only in memory, and those members cannot start again
 		stopped.hosts = nil

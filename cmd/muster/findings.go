@@ -62,7 +62,7 @@ func sharedFix(same []provision.Finding) string {
 	fix := same[0].Remedy
 	others := slices.DeleteFunc(slices.Clone(same), func(f provision.Finding) bool { return f.Remedy == fix })
 	if len(others) > 0 {
-		return fix + "; do the same for " + joined(others, hostOf)
+		return fix + "; then, one at a time, do the same for " + joined(others, hostOf)
 	}
 	return orDash(fix)
 }

@@ -20,7 +20,7 @@ func TestOneCauseIsPrintedOnce(t *testing.T) {
 		stopped("n1"), closed("n1"), stopped("n11"), closed("n2"), {Where: "n2", What: "the unit is inactive", Warning: true},
 		{Where: "cluster", What: long, Remedy: "compact"}, {Where: "cluster", What: long, Remedy: "restore", Command: "restore"},
 	})
-	want := `problem: n1, n11: the unit is inactive: run muster logs n1, please; do the same for n11
+	want := `problem: n1, n11: the unit is inactive: run muster logs n1, please; then, one at a time, do the same for n11
 problem: n1 -> c, n2 -> c: c listens, but n1, n2 cannot connect: open the port
 warning: n2: the unit is inactive: -
 problem: cluster: the quota is full` + strings.Repeat("; a prefix is refused", 8) + `; ... (-o json has all): compact

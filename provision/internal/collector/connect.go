@@ -45,10 +45,10 @@ func (o ControlPlane) tryConnections(ctx context.Context, host *remote.Host, p C
 	if err != nil {
 		return err
 	}
-	for _, s := range result.Named("obstacle", "untried") {
+	for _, s := range result.Named("obstacle", "untested") {
 		switch text := s.Text(); {
 		case s.Err != nil || text == "":
-		case s.Name == "untried":
+		case s.Name == "untested":
 			a.Untried = append(a.Untried, text)
 		case !slices.Contains(a.Obstacles, text):
 			a.Obstacles = append(a.Obstacles, text)

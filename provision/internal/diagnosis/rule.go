@@ -74,8 +74,8 @@ func onlyFor(code Code, hides hiding) hiding {
 
 func (higher result) hides(c *cluster, r *rule, f Finding) bool {
 	resumesOrRebuilds := higher.rule.stage == rebuilding || higher.Code == Interrupted
-	switch {
-	case higher.rule.stage == identity && r.stage != anyCluster, resumesOrRebuilds && r.stage == repair:
+	doubtsIdentity := higher.rule.stage == identity && r.stage != anyCluster
+	if doubtsIdentity || resumesOrRebuilds && r.stage == repair {
 		return true
 	}
 	return slices.ContainsFunc(r.hiddenBy, func(hides hiding) bool { return hides(c, higher.Finding, f) })

@@ -25,13 +25,12 @@ func IsLate(newest, now time.Time, gap time.Duration) bool {
 
 // sentSnapshots is backups for an etcd. apply tests the location, and has the hosts send what is missing.
 func sentSnapshots(c *cluster, b *Backup) (found Findings) {
-	apply := Command{Verb: Apply}
 	f := Finding{Where: Cluster, Code: BackupBroken, Next: apply, Remedy: apply.run() + ", which sends one"}
 	failure := b.Error
 	if len(b.Unsent) > 0 {
 		failure = fmt.Sprintf("the last upload from %s has failed: %s", strings.Join(b.Unsent, ", "), b.Error)
 	}
-	finishes := slices.ContainsFunc(c.examined, func(h examinedHost) bool { return h.Unfinished.Finish.Verb != "" })
+	finishes := len(switched(c)) > 0
 	switch late := IsLate(b.Complete, c.Now, b.Every); {
 	case b.LeaderUnread: // a failed reading names the cause
 		return found

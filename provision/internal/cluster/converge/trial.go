@@ -44,8 +44,8 @@ func (s surveyor) tryServers(ctx context.Context) error {
 
 // risksAll reports flags that no musterd has run with, in an operation that stops all members and has no rollback.
 func (s surveyor) risksAll(h *engine.Host) bool {
-	untried := s.Readings.Of(h.Name).Settings.OrZero().Edited || h.Facts.MemberFile == ""
-	return diagnosis.Verb(s.Operation).Rebuilds() && h.Facts.MemberRuns() && len(h.Server.Flags) > 0 && untried
+	untested := s.Readings.Of(h.Name).Settings.OrZero().Edited || h.Facts.MemberFile == ""
+	return diagnosis.Verb(s.Operation).Rebuilds() && h.Facts.MemberRuns() && len(h.Server.Flags) > 0 && untested
 }
 
 // tryServer returns nil for musterd.

@@ -26,7 +26,7 @@ needs_unit() {
 # read_once FILE TIME SUM is for a file that only a start can try. SUM begins its checksum at that time, if that is known.
 read_once() {
 	needs "$1" || return 0
-	section untried "$1"
+	section untested "$1"
 	[ -z "$3" ] || case $(if_exists sha256sum "$(seen "$1")") in "$3"*) return 0 ;; esac
 	if [ "$2" -gt 0 ] && changed=$(if_exists stat -L -c %Y "$(seen "$1")") && [ "$changed" -gt "$2" ]; then printf '%s\n' "$1"; fi
 }

@@ -23,7 +23,7 @@ type Damage struct {
 func DamageSince(ctx context.Context, s *converge.State, restore phase.State) *Damage {
 	seen := s.ReadCluster(ctx, converge.ReadOptions{HasFacts: true})
 	if f, found := seen.Findings.Rebuild(); found {
-		serves := slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Serves() })
+		serves := seen.Serves()
 		return &Damage{Finding: f, Total: !serves && f.Next.Verb == diagnosis.Restore}
 	}
 	_, lost := seen.Findings.Having(diagnosis.LostMember).First()

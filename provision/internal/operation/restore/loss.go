@@ -134,7 +134,7 @@ func (s *Restore) foreseeNewer(ctx context.Context) error {
 func (s *Restore) permitLoss(ctx context.Context) error {
 	if s.plan().LosesWrites && !s.Copy.Is {
 		seen := s.evidence(ctx)
-		if seen.OwnLedger().Deleted.IsZero() || seen.OwnLedger().Revision > s.Saved.Revision { // else it is the way back of a reset
+		if seen.OwnLedger().Deleted.IsZero() || seen.OwnLedger().Revision > s.Saved.Revision { // else it is the rollback of a reset
 			s.Report(engine.Warning, "confirm", "",
 				fmt.Sprintf("the snapshot ends at revision %d: ALL WRITES SINCE THEN ARE LOST", s.Saved.Revision))
 		}

@@ -91,7 +91,7 @@ func (s *Restore) FindPresent(ctx context.Context) error {
 		return err
 	}
 	s.replaced.now = mostAdvanced(seen)
-	s.replaced.live = s.replaced.now != nil && slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Serves() })
+	s.replaced.live = s.replaced.now != nil && seen.Serves()
 	if s.plan().Inherits {
 		s.replaced.past.Members = slices.DeleteFunc(known.Members, func(m Member) bool { return !slices.Contains(known.Replaced, m.ClusterID) })
 		s.replaced.moves = s.replaced.past.Moves(s.Hosts)
