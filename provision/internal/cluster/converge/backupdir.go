@@ -8,23 +8,23 @@ import (
 	"strconv"
 	"strings"
 
+	"muster/provision/base/section"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/desired"
+	"muster/provision/internal/host/query"
 	"muster/provision/internal/step/preflight"
 	"muster/provision/remote"
 	"muster/templates/shellword"
 )
 
 // backupDirScript asks the kernel whether the user $2 may write to $1. A user that does not exist yet may get any
-// free ID, so then only a directory of root gives an answer. It prints the local users, and then the answer if that is no.
+// free ID, so then only a directory of root gives an answer. A setpriv that cannot change the user, as BusyBox's, gives none.
 const backupDirScript = `setpriv --reuid=0 true 2>/dev/null || exit 0
-cut -d: -f1,3 /etc/passwd
-owner=$(timeout 10 stat -L -c %u:%g -- "$1" 2>&1)
-case $owner in *"No such file"*) echo missing; exit ;; esac
+section users; must cut -d: -f1,3 /etc/passwd
+section owner; owner=$(if_exists timeout 10 stat -L -c %u:%g -- "$1") || { section missing; exit 0; }
 as="--reuid=$2 --regid=$3 --init-groups"
-getent passwd "$2" >/dev/null || { [ "$owner" = 0:0 ] || exit 0; as="--reuid=65534 --regid=65534 --clear-groups"; }
-timeout 10 setpriv $as sh -c '[ -w "$1" ] || echo denied' muster "$1" 2>/dev/null
-true`
+answers 2 getent passwd "$2" >/dev/null || { [ "$owner" = 0:0 ] || exit 0; as="--reuid=65534 --regid=65534 --clear-groups"; }
+answers 1 timeout 10 setpriv $as sh -c '[ -w "$1" ]' muster "$1" || section denied`
 
 // checkBackupDir refuses to create a cluster whose members could not write their continuous backup.
 func (s surveyor) checkBackupDir(ctx context.Context) error {
@@ -32,23 +32,33 @@ func (s surveyor) checkBackupDir(ctx context.Context) error {
 	if backup == nil || !path.IsAbs(backup.To) || slices.ContainsFunc(s.Hosts, hasBegun) || len(s.Roster.Members) > 0 {
 		return nil
 	}
-	answers := make([][]string, len(s.Hosts))
+	answers := make([]section.List, len(s.Hosts))
 	if err := s.On(s.Hosts, func(h *engine.Host) error {
 		a := h.Want.Account
-		result, err := h.Remote.Run(ctx, remote.Command{Label: "check the directory of the backup", Script: backupDirScript, Args: []string{backup.To, a.User, a.Group}})
-		answers[slices.Index(s.Hosts, h)] = strings.Fields(result.Stdout)
+		result, err := query.Run(ctx, h.Remote, remote.Command{
+			Label: "check the directory of the backup", Script: backupDirScript, Args: []string{backup.To, a.User, a.Group},
+		})
+		if unread := result.Err(); unread != nil { // a file server may give root no rights; the members try it themselves
+			h.Warn(fmt.Sprintf("it is not known whether the user %s may write to %s: %v", a.User, backup.To, unread))
+			return nil
+		}
+		answers[slices.Index(s.Hosts, h)] = result.List
 		return err
 	}); err != nil {
 		return err
 	}
 	found := &preflight.Error{}
 	user := s.Hosts[0].Want.Account.User
-	ids, free := userIDs(slices.Concat(answers...), user)
+	var users []string
+	for _, answer := range answers {
+		users = append(users, answer.Get("users").Lines()...)
+	}
+	ids, free := userIDs(users, user)
 	for i, h := range s.Hosts {
 		switch {
-		case slices.Contains(answers[i], "missing"):
+		case answers[i].Has("missing"):
 			found.Add(h.Name, "the directory of the continuous backup does not exist: "+backup.To, "create it on a file system that all hosts mount, or correct backup.to")
-		case !slices.Contains(answers[i], "denied"):
+		case !answers[i].Has("denied"):
 		case len(ids) > 1:
 			found.Add(h.Name, fmt.Sprintf("the user %s may not write the continuous backup to %s, and has different IDs on the hosts: %s", user, backup.To, strings.Join(ids, ", ")),
 				fmt.Sprintf("give that user the same ID on all hosts (%s is free), and make it the owner of the directory", free))

@@ -13,6 +13,7 @@ import (
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/etcd/etcdconfig"
+	"muster/provision/internal/host/query"
 	"muster/provision/internal/step/membership"
 	"muster/provision/internal/step/preflight"
 	"muster/provision/remote"
@@ -82,9 +83,9 @@ func (a examination) recheckV2(ctx context.Context) error {
 }
 
 // missingScript prints the unit $1 and the files that do not exist.
-const missingScript = `[ -z "$1" ] || [ "$(systemctl show -p LoadState --value "$1")" = loaded ] || echo "$1"
+const missingScript = `[ -z "$1" ] || [ "$(must systemctl show -p LoadState --value "$1")" = loaded ] || section missing "$1"
 shift
-for file in "$@"; do [ -z "$file" ] || [ -e "$file" ] || echo "$file"; done`
+for file in "$@"; do [ -z "$file" ] || [ -e "$file" ] || section missing "$file"; done`
 
 // CheckReturn refuses to stop members that serve unless the old ones can take their place.
 func (a *Adoption) CheckReturn(ctx context.Context) error {
@@ -94,11 +95,13 @@ func (a *Adoption) CheckReturn(ctx context.Context) error {
 	problems := &preflight.Error{}
 	for _, h := range a.Hosts {
 		old := h.Facts.Adoption
-		result, err := h.Remote.Run(ctx, remote.Command{Label: "look for the files of the old etcd", Script: missingScript, Args: []string{old.Unit, old.Kept, old.Program, old.CA, old.Cert}})
+		sections, err := query.All(ctx, h.Remote, remote.Command{
+			Label: "look for the files of the old etcd", Script: missingScript, Args: []string{old.Unit, old.Kept, old.Program, old.CA, old.Cert},
+		})
 		if err != nil {
 			return engine.OnHost(h.Name, err)
 		}
-		if missing := strings.Fields(result.Stdout); len(missing) > 0 {
+		if missing := sections.Subjects(); len(missing) > 0 {
 			problems.Add(h.Name, "the old etcd cannot start without "+strings.Join(missing, ", "), "install that again")
 		}
 		if cert := firstCertificate(a.access.certs[h.Name]); cert != nil && time.Now().After(cert.NotAfter) {

@@ -14,6 +14,7 @@ import (
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/desired"
 	"muster/provision/internal/host/journal"
+	"muster/provision/internal/host/query"
 	"muster/provision/remote"
 )
 
@@ -37,13 +38,13 @@ const logFilter = report.SlowPeriodBegan + "|" + report.SlowPeriodEnded + "|" + 
 const maxLogLines = 1000
 
 // The arguments of both scripts are the filter, the number of lines, the unit and the first second.
-// A line that is no log entry becomes the error.
 const (
-	journalScript = `{ journalctl -u "$3" --since "@$4" -o json --output-fields MESSAGE --no-pager -q || echo "exit status $?"; } |
-	grep -E "^exit status|$1" | tail -n "$2"`
-	podLogScript = `for file in $(ls -1tr ` + desired.PodLogs + `/*.log* 2>/dev/null); do
-	case $file in *.gz) gzip -dc <"$file" ;; *) cat "$file" ;; esac || echo "exit status $?"
-done | grep -E "^exit status|$1" | tail -n "$2" | while read -r line; do printf 'log 0 %s\n' "$line"; done`
+	journalScript = `section log
+must journalctl -u "$3" --since "@$4" -o json --output-fields MESSAGE --no-pager -q | search -E "$1" | must tail -n "$2"`
+	podLogScript = `section log
+for file in $(if_exists ls -1tr ` + desired.PodLogs + `/*.log*); do
+	case $file in *.gz) if_exists cat "$file" | must gzip -dc ;; *) if_exists cat "$file" ;; esac
+done | search -E "$1" | must tail -n "$2" | while read -r line; do printf 'log 0 %s\n' "$line"; done`
 )
 
 // readLog returns the entries from which events are made, oldest first.
@@ -52,14 +53,14 @@ func readLog(ctx context.Context, h *engine.Host, since time.Time) (entries []jo
 	if h.Unit().IsPod() {
 		script, newReader = podLogScript, journal.NewContainerReader
 	}
-	result, err := h.Remote.Run(ctx, remote.Command{
+	sections, err := query.All(ctx, h.Remote, remote.Command{
 		Label: "read the log of the member", Script: script,
 		Args: []string{logFilter, strconv.Itoa(maxLogLines), h.Unit().Name, strconv.FormatInt(since.Unix(), 10)},
 	})
 	if err != nil {
 		return nil, err
 	}
-	err = newReader(h.Name, strings.NewReader(result.Stdout)).Read(func(e journal.Entry) error {
+	err = newReader(h.Name, strings.NewReader(sections.Get("log").Output)).Read(func(e journal.Entry) error {
 		if !e.Time.Before(since) {
 			entries = append(entries, e)
 		}

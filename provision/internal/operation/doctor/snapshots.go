@@ -12,6 +12,7 @@ import (
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/planning"
+	"muster/provision/internal/host/query"
 	"muster/provision/inventory/calendar"
 	"muster/provision/remote"
 )
@@ -62,12 +63,12 @@ func lastWritten(all catalog.Catalog, host string) (last time.Time, err error) {
 
 // scheduleTimes returns the time of a host, and when its backup units were last written.
 func scheduleTimes(ctx context.Context, h *engine.Host) (now, scheduled time.Time, err error) {
-	read := remote.Command{Label: "read the age of the backup units", Script: `date +%s && stat -c %Y -- "$@"`}
+	read := remote.Command{Label: "read the age of the backup units", Script: `section times; must date +%s; must stat -c %Y -- "$@"`}
 	for _, file := range h.Want.Backup.Files {
 		read.Args = append(read.Args, file.Path)
 	}
-	result, err := h.Remote.Run(ctx, read)
-	for i, text := range strings.Fields(result.Stdout) {
+	sections, err := query.All(ctx, h.Remote, read)
+	for i, text := range strings.Fields(sections.Get("times").Output) {
 		seconds, _ := strconv.ParseInt(text, 10, 64)
 		if at := time.Unix(seconds, 0); i == 0 {
 			now = at

@@ -116,12 +116,16 @@ func upload(ctx context.Context, h *engine.Host, file, to string) error {
 
 // checkRoom applies the limits of the scheduled snapshots to one beside the data of a member.
 func checkRoom(ctx context.Context, h *engine.Host, size int64, encrypts bool) error {
-	sections, err := query.All(ctx, h.Remote, remote.Command{
-		Label: "read the free space", Functions: diskroom.KubeletFunctions, Script: diskroom.DiskScript, Args: []string{h.Want.Member.DataDir},
+	const label = "read the free space"
+	result, err := query.Run(ctx, h.Remote, remote.Command{
+		Label: label, Functions: diskroom.KubeletFunctions, Script: diskroom.DiskScript, Args: []string{h.Want.Member.DataDir},
 	})
-	disk, evictsBelow, unread := diskroom.ParseDisk(sections)
-	if err = cmp.Or(err, unread); err != nil {
+	if err = cmp.Or(err, query.Explain(h.Name, label, result.Get("disk").Err)); err != nil {
 		return engine.OnHost(h.Name, err)
+	}
+	disk, evictsBelow, err := diskroom.ParseDisk(result.List)
+	if err != nil { // the snapshot matters more than the exact threshold
+		h.Warn("the eviction thresholds of the kubelet are unknown: " + err.Error())
 	}
 	room := diskroom.Room{Free: disk.Free, Floor: disk.Floor(evictsBelow), Reserve: disk.Reserve(), Encrypted: encrypts}
 	if room.Fitting(size, 0) == 0 {

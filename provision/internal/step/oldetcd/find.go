@@ -17,6 +17,7 @@ import (
 	"muster/provision/internal/collector"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/etcd/etcdconfig"
+	"muster/provision/internal/host/query"
 	"muster/provision/remote"
 )
 
@@ -168,8 +169,9 @@ func Stopped(ctx context.Context, h *engine.Host, manifest string) (*Installatio
 	if err != nil {
 		return nil, err
 	}
-	state, err := h.Remote.Run(ctx, remote.Command{
-		Label: "ask for the state of " + UnitName, Script: `systemctl show -p ActiveState --value "$1" || true`, Args: []string{UnitName},
+	state, err := query.All(ctx, h.Remote, remote.Command{
+		Label: "ask for the state of " + UnitName, Args: []string{UnitName},
+		Script: `section state; [ ! -e ` + UnitPath + ` ] || must systemctl show -p ActiveState --value "$1"`,
 	})
 	if err != nil {
 		return nil, err
@@ -181,7 +183,7 @@ func Stopped(ctx context.Context, h *engine.Host, manifest string) (*Installatio
 	if files[ManifestPath] = files[manifest]; files[manifest] == "" {
 		delete(files, ManifestPath)
 	}
-	etcd, err := Read(files, strings.TrimSpace(state.Stdout))
+	etcd, err := Read(files, state.Get("state").Text())
 	if err != nil {
 		return nil, ErrNothing // only its process could tell more
 	}

@@ -3,9 +3,9 @@ package oldetcd
 import (
 	"cmp"
 	"context"
-	"strings"
 
 	"muster/provision/internal/engine"
+	"muster/provision/internal/host/query"
 	"muster/provision/remote"
 )
 
@@ -14,8 +14,9 @@ import (
 const KubesprayAdvice = `run kubespray with --skip-tags=etcd, or with -e '{"etcd_cluster_setup": false}' if it must create certificates for new nodes`
 
 // unitScript leaves out a unit that runs another etcd than the member with the peer URL $2.
-const unitScript = `[ -e ` + UnitPath + ` ] && grep -qsF "$2" /etc/etcd.env || exit 0
-case $(systemctl is-enabled "$1" 2>/dev/null)/$(systemctl is-active "$1" 2>/dev/null) in
+const unitScript = `section problem
+[ -e ` + UnitPath + ` ] && [ -e /etc/etcd.env ] && search -qF "$2" /etc/etcd.env || exit 0
+case $(answers 1,4 systemctl is-enabled "$1")/$(answers 3,4 systemctl is-active "$1") in
 enabled/* | */active | */activating) echo "kubespray, or somebody else, has enabled or started $1 again" ;;
 *) [ -e "$3" ] || echo "the next run of kubespray can start $1 beside the member" ;;
 esac`
@@ -26,8 +27,11 @@ func OldUnitProblem(ctx context.Context, h *engine.Host) (string, error) {
 	if !old.Done || old.Returning != "" || old.Installer != string(Kubespray) {
 		return "", nil
 	}
-	result, err := h.Remote.Run(ctx, remote.Command{Label: "look at " + old.Unit, Script: unitScript, Args: []string{old.Unit, cmp.Or(old.PeerURL, h.Want.Member.PeerURL), OldDataGuard(old.Unit)}})
-	return strings.TrimSpace(result.Stdout), err
+	sections, err := query.All(ctx, h.Remote, remote.Command{
+		Label: "look at " + old.Unit, Script: unitScript,
+		Args: []string{old.Unit, cmp.Or(old.PeerURL, h.Want.Member.PeerURL), OldDataGuard(old.Unit)},
+	})
+	return sections.Get("problem").Text(), err
 }
 
 // guardUnit corrects a UnitProblem.

@@ -3,6 +3,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -112,13 +113,14 @@ func State(ctx context.Context, h *engine.Host) (actual.UnitFact, error) {
 // journalLines is the number of lines that explain a failure.
 const journalLines = "20"
 
-// Journal returns the last lines of the member's output, oldest first.
+// Journal returns the last lines of the member's output, oldest first. If they cannot be read, its last line says so.
 func Journal(ctx context.Context, h *engine.Host) []string {
-	result, err := h.Remote.Run(ctx, remote.Command{
-		Label: "read the journal", Functions: supervisor.Functions(h.Want), Script: `unit_log "$1"`, Args: []string{journalLines},
+	result, err := query.Run(ctx, h.Remote, remote.Command{
+		Label: "read the journal", Functions: supervisor.Functions(h.Want), Script: `section log; unit_log "$1"`, Args: []string{journalLines},
 	})
-	if err != nil {
-		return nil
+	lines := strings.Split(result.Get("log").Text(), "\n")
+	if err = cmp.Or(err, result.Err()); err != nil {
+		lines = append(lines, "unknown: "+err.Error())
 	}
-	return strings.Split(strings.TrimSpace(result.Stdout), "\n")
+	return lines
 }

@@ -10,6 +10,7 @@ import (
 
 	"muster/provision"
 	"muster/provision/hint"
+	"muster/provision/internal/collector"
 	"muster/provision/internal/engine"
 	"muster/provision/simulated"
 )
@@ -174,6 +175,69 @@ func TestEachFailedCommandIsNamedOrHarmless(t *testing.T) {
 			l.failEachCommand("status with a stopped member", l.hosts[1], l.statusOutcome, ofStatus)
 		})
 	}
+}
+
+// readingOutcome is for a reading that has either its answer or an error.
+func readingOutcome(answer any, err error) (o outcome) {
+	if err != nil {
+		o.unknown = []string{err.Error()}
+	} else {
+		o.claim("%+v", answer)
+	}
+	return o
+}
+
+// These scripts run only beside a kube-apiserver, a backup directory or an etcd, or for exec, doctor and adopt.
+func TestEachFailedCommandOfTheRarerReadings(t *testing.T) {
+	t.Parallel()
+	t.Run("kube-apiserver", func(t *testing.T) {
+		t.Parallel()
+		a := apiServer{newLab(t, 2), 1}
+		machine := a.hosts[a.host]
+		a.loadHosts(fmt.Sprintf("kubernetes: {apiservers: [{name: api, address: 127.0.0.1, ssh: {port: %d, hostKey: %q}}]}\n",
+			machine.Ports().SSH, machine.Fingerprint()), a.hosts[0])
+		a.mustApply()
+		a.usesDelivered(a.cluster.Hosts[0].ClientURL())
+		a.failEachCommand("status of a kube-apiserver", machine, a.statusOutcome, map[call]bool{})
+	})
+	t.Run("single readings", func(t *testing.T) {
+		t.Parallel()
+		l := newLab(t, 2)
+		l.mustApply()
+		l.console(l.hosts[0], `mkdir -p /etc/cron.d /etc/kubernetes/manifests
+			echo '0 * * * * root /usr/local/bin/save' >/etc/cron.d/save; echo etcdctl snapshot save >/usr/local/bin/save
+			echo 'kind: Pod' >/etc/kubernetes/manifests/other.yaml`)
+		apiServer{l, 0}.start("/user.slice/session-1.scope", "0")
+		for i, h := range l.hosts {
+			l.console(h, fmt.Sprintf("mkdir -p /mnt/backup/a1; echo >/mnt/backup/a1/log-%d.zst", i))
+		}
+		l.load("backup: {to: /mnt/backup}\n")
+		s, ctx := l.state("status"), l.context()
+		for _, h := range s.Hosts {
+			l.must(engine.Connect(ctx, h))
+		}
+		h := s.Hosts[0]
+		for name, read := range map[string]func() (any, error){
+			"what a command has left": func() (any, error) { return collector.ReadAftermath(ctx, h.Remote, "id") },
+			"an interrupted command":  func() (any, error) { return collector.ReadUnfinished(ctx, h.Remote) },
+			"the size of a node":      func() (any, error) { return collector.ReadRoom(ctx, h.Remote, collector.Node{}) },
+			"keys":                    func() (any, error) { return h.ReadSecret(ctx, "read", []string{"/etc/cron.d/save"}) },
+			"jobs": func() (any, error) {
+				jobs := collector.ReadJobs(ctx, collector.TargetHost(h), "/var/lib/etcd", "etcd.service")
+				return jobs.OrZero(), jobs.Err()
+			},
+			"processes": func() (any, error) {
+				running := collector.ReadRunning(ctx, collector.TargetHost(h))
+				return running.OrZero(), running.Err()
+			},
+			"the backup directory": func() (any, error) {
+				dir := collector.ReadBackupDirs(ctx, collector.TargetOf(s.Run)).Hosts[0].BackupDir
+				return dir.OrZero(), dir.Err()
+			},
+		} {
+			l.failEachCommand(name, l.hosts[0], func() outcome { return readingOutcome(read()) }, map[call]bool{})
+		}
+	})
 }
 
 func TestAFailedSystemctlLeavesTheMemberAlone(t *testing.T) {

@@ -162,6 +162,19 @@ func TestAutomaticSnapshotSparesAFullDisk(t *testing.T) {
 	}
 }
 
+func TestAutomaticSnapshotDoesNotNeedTheKubeletsSettings(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, 1)
+	l.mustApply()
+	l.console(l.hosts[0], "mkdir -p /var/lib/kubelet/kubeadm-flags.env") // cat fails on it
+	l.load("server: {flags: {snapshot-count: 20000}}\n")
+	l.mustApply()
+	l.mustHaveWarned("the eviction thresholds of the kubelet are unknown")
+	if files := l.glob(0, dataDir+".before-repair/*.db"); len(files) != 1 {
+		t.Errorf("the host has %q", files)
+	}
+}
+
 func TestCopyEndsWithItsData(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 2)

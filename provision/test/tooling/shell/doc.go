@@ -1,2 +1,3 @@
-// Package shell tests the scripts of CI and of the release check, and that shellcheck reads every long shell script.
+// Package shell tests the scripts of CI and of the release check, that shellcheck reads every long shell script, and that
+// the reading scripts report each failed command.
 package shell
