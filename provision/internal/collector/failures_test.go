@@ -41,21 +41,33 @@ func asTree(e diagnosis.Evidence) (tree any) {
 	return tree
 }
 
-func readingsOf(e diagnosis.Evidence) []string {
-	return slices.Sorted(maps.Keys(readings(asTree(e), "", map[string]map[string]any{})))
-}
-
 func failure(reading string) string { return "<" + reading + " has failed>" }
 
-// without returns the evidence with some failed readings.
-func without(e diagnosis.Evidence, names ...string) (changed diagnosis.Evidence) {
+// failing makes some readings of evidence fail. It keeps the JSON form, which takes longer to make than a diagnosis.
+type failing struct {
+	tree     any
+	readings map[string]map[string]any
+}
+
+func failingOf(e diagnosis.Evidence) failing {
 	tree := asTree(e)
-	all := readings(tree, "", map[string]map[string]any{})
+	return failing{tree, readings(tree, "", map[string]map[string]any{})}
+}
+
+func (f failing) names() []string { return slices.Sorted(maps.Keys(f.readings)) }
+
+// without returns the evidence with some failed readings.
+func (f failing) without(names ...string) (changed diagnosis.Evidence) {
 	for _, name := range names {
-		clear(all[name])
-		all[name]["State"], all[name]["Error"] = "failed", failure(name)
+		r := f.readings[name]
+		defer func(before map[string]any) {
+			clear(r)
+			maps.Copy(r, before)
+		}(maps.Clone(r))
+		clear(r)
+		r["State"], r["Error"] = "failed", failure(name)
 	}
-	text, _ := json.Marshal(tree)
+	text, _ := json.Marshal(f.tree)
 	json.Unmarshal(text, &changed)
 	return changed
 }
@@ -127,8 +139,9 @@ func permissionsWithFailedReadings(t *testing.T) {
 	check := func(title string, e diagnosis.Evidence, operations ...diagnosis.Operation) {
 		before := e
 		refused := slices.DeleteFunc(slices.Clone(operations), func(op diagnosis.Operation) bool { return reasonOf(op, before) == "" })
-		for _, name := range readingsOf(e) {
-			after := without(e, name)
+		readings := failingOf(e)
+		for _, name := range readings.names() {
+			after := readings.without(name)
 			for _, op := range refused {
 				refusedOnce[op.Action] = true
 				if reasonOf(op, after) == "" && !isException(op, name, after) {
@@ -160,7 +173,8 @@ func adviceWithFailedReadings(t *testing.T) {
 	const pairs = 40
 	for i, line := range linesOf(t, accidentsFile) {
 		e := decode(t, line).Evidence
-		names := readingsOf(e)
+		readings := failingOf(e)
+		names := readings.names()
 		var cases [][]string
 		for _, name := range names {
 			cases = append(cases, []string{name})
@@ -170,7 +184,7 @@ func adviceWithFailedReadings(t *testing.T) {
 		}
 		before := resultOf(e)
 		for _, failed := range cases {
-			after := resultOf(without(e, failed...))
+			after := resultOf(readings.without(failed...))
 			if fault := compareAdvice(before, after, failed); fault != "" {
 				t.Errorf("accident %d without %s: %s\nbefore: %q\nafter:  %q", i+1, failed, fault, advice(before.Findings), advice(after.Findings))
 				break

@@ -115,8 +115,14 @@ func showsDamage(line string) bool {
 	return report.ReasonIn(line) == report.Damaged || (uncodedDamage.MatchString(line) && !ofMachine.MatchString(line))
 }
 
-// exitText is the line with which a member ends, on standard error or in its log.
-var exitText = regexp.MustCompile(`^error: |\bstopped\b.*\berror\b|Failed at step |killed by the OOM killer`)
+var stoppedWithError = regexp.MustCompile(`\bstopped\b.*\berror\b`)
+
+// isExit recognizes the line with which a member ends, on standard error or in its log. Many rules ask for each line, and
+// one regular expression for all these texts takes most of the time of a diagnosis.
+func isExit(line string) bool {
+	bySystemd := strings.Contains(line, "Failed at step ") || strings.Contains(line, "killed by the OOM killer")
+	return bySystemd || strings.HasPrefix(line, "error: ") || (strings.Contains(line, "stopped") && stoppedWithError.MatchString(line))
+}
 
 // exitLine returns why a member has ended, unless a person has stopped it or it has run well since.
 func exitLine(h examinedHost) string {
@@ -132,7 +138,7 @@ func exitLine(h examinedHost) string {
 		if strings.Contains(line, "ready to serve client requests") || h.Running && waits {
 			return ""
 		}
-		if exitText.MatchString(line) {
+		if isExit(line) {
 			return line
 		}
 	}
