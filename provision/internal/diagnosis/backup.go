@@ -61,7 +61,7 @@ func brokenBackups(c *cluster) (found Findings) {
 	}
 	late := func(since time.Time) bool { return c.Now.Sub(since) > LateAfter(b.Every) }
 	switch {
-	case backupDirs(c).WritesApart(): // that is the cause, and members before 0.10.0 advise to create the directory
+	case backupDirs(c).WritesApart(): // that is the cause, and has its own finding
 	case b.LeaderUnread:
 		found = append(found, Finding{
 			Where: Cluster, Code: NotRead, Needs: Inspection, Next: status,

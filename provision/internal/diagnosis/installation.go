@@ -12,7 +12,7 @@ import (
 type Installation struct {
 	// Obstacles keep the member from starting. Differences are the other things that apply would correct.
 	Obstacles, Differences []string `json:",omitzero"`
-	// Suspicions stand in for the check of the start, which etcd and earlier releases lack.
+	// Suspicions stand in for the check of the start, which etcd lacks.
 	Suspicions []string `json:",omitzero"`
 	// Disabled reports a unit that does not start at boot.
 	Disabled, KubeletStopped bool `json:",omitzero"`

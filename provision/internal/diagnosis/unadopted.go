@@ -16,10 +16,6 @@ func unadopted(c *cluster) Findings {
 		Remedy: "leave it as it is, or run " + next.String() + " to try the takeover",
 	}
 	switch {
-	case isSealed(c): // releases before 0.8.0 block writes before they record the adoption
-		f.Code, f.Next = Interrupted, undoAdoption
-		f.What = "muster adopt has blocked the writes of the etcd on " + names(others, ", ") + ", and has not ended" + heldSpace(c)
-		f.Remedy = "unless it still runs, " + undoAdoption.run() + " to allow writes again, or muster adopt to finish the takeover"
 	case heldSpace(c) != "":
 		f.What += "; an adoption has ended before it changed that etcd" + heldSpace(c)
 		f.Remedy = "unless it still runs, run muster adopt again, or " + undoAdoption.String() + " to delete those files"

@@ -75,7 +75,7 @@ func (h *Host) takeLock(ctx context.Context, who, id string) error {
 	line, err := output.ReadString('\n')
 	var owner string
 	if strings.HasPrefix(line, "held by ") {
-		owner, _ = output.ReadString('\n') // older releases write none
+		owner, _ = output.ReadString('\n')
 	}
 	if !stop() {
 		return fmt.Errorf("%s: lock %s: %w", h.Name, h.Want.Paths.Lock, context.Cause(ctx))

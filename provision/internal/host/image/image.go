@@ -133,7 +133,6 @@ func build(p Programs) (v1.Image, error) {
 			"MUSTERD_AUTO_DISARM_NOSPACE=true",
 			"MUSTERD_HAND_OVER_WHEN_SLOW=true",
 			"MUSTERD_REDIRECT_WHEN_SLOW=true",
-			"MUSTERD_COMPARE_MEMBERS=true", // for a musterd of 0.10.0
 			"MUSTERD_COMPACT_NEAR_QUOTA=true",
 		},
 		Cmd: []string{"/usr/local/bin/etcd"},

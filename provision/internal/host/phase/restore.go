@@ -48,14 +48,12 @@ func ofRestore(hosts []Host) State {
 			verified = verified || h.Record.ClusterID != ""
 		}
 	}
-	var ran, otherMembers bool
+	var otherMembers bool
 	count := map[Stage]int{}
 	for _, h := range hosts {
 		stage := s.StageOf(h.Facts)
 		count[stage]++
 		otherMembers = otherMembers || h.OtherMembers
-		// Up to 0.8.0 the data of an etcd does not show whether its member has run.
-		ran = ran || (stage == Founded && (!h.EtcdData || h.MemberRuns()))
 	}
 	sameHosts := count[Empty] == 0 && !otherMembers
 	switch {
@@ -63,7 +61,7 @@ func ofRestore(hosts []Host) State {
 		s.Phase = Switched
 	case sameHosts: // no host that is still to be built can have voted
 		s.Phase = Switching
-	case ran:
+	case count[Founded] > 0:
 		s.Phase = Switched
 	default:
 		s.Phase = Disrupted

@@ -31,13 +31,13 @@ type probeResult report.Probe
 const (
 	// probeLimit is longer than musterd waits for the store.
 	probeLimit = time.Minute
-	// completeLimit counts from the last progress. Releases before 0.8.0 report none.
+	// completeLimit counts from the last progress.
 	completeLimit = 30 * time.Minute
 	// electionRounds is how often the members are asked while none of them leads.
 	electionRounds = 30
 )
 
-// errNoProbe is returned for a member of an earlier release, or without a continuous backup.
+// errNoProbe is returned for a member without a continuous backup, or whose client port serves only gRPC.
 var errNoProbe = errors.New("this member cannot test the location of the continuous backup")
 
 // VerifyBackup has every member write, read and list an object in the store, and waits until the leader

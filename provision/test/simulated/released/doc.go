@@ -1,3 +1,3 @@
-// Package released tests what earlier releases have left: a program of another module, certificate directories,
-// ledgers and the records of hosts. testdata/write archives those of a further release.
+// Package released tests what earlier releases have left: certificate directories, ledgers and the records of hosts.
+// testdata/write archives those of a further release.
 package released
