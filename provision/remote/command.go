@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"muster/templates/shellword"
 )
 
 // Command is a POSIX shell script to run on a host.
@@ -90,11 +92,7 @@ func (c Command) Text() string {
 	if len(c.Args) == 0 {
 		return c.Script
 	}
-	args := make([]string, len(c.Args))
-	for i, a := range c.Args {
-		args[i] = quote(a)
-	}
-	return strings.TrimSpace(c.Script) + "\n# with arguments: " + strings.Join(args, " ")
+	return strings.TrimSpace(c.Script) + "\n# with arguments: " + shellword.Script(c.Args...)
 }
 
 // begun is the line that a script prints first, on both outputs. What comes
@@ -149,29 +147,15 @@ func (c Command) onInput() (short Command, first string) {
 
 // body is the script with its arguments and functions.
 func (c Command) body() string {
-	var script string
-	if len(c.Args) > 0 {
-		script = "set --"
-		for _, a := range c.Args {
-			script += " " + quote(a)
-		}
-		script += "\n"
+	if len(c.Args) == 0 {
+		return c.Functions + c.Script
 	}
-	return script + c.Functions + c.Script
+	return "set -- " + shellword.Script(c.Args...) + "\n" + c.Functions + c.Script
 }
 
 // quoteAny makes one word of a text without newlines for any login shell. csh
 // expands an exclamation mark even between quotes, and fish joins two
 // backslashes there.
 func quoteAny(text string) string {
-	return "'" + strings.NewReplacer("'", `'\''`, "!", `'\!'`, `\\`, `'\\\\'`).Replace(text) + "'"
-}
-
-// quote makes one word of any text for a POSIX shell. Words that need no
-// quotes stay readable.
-func quote(word string) string {
-	if word != "" && strings.Trim(word, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./:=,@%+") == "" {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+	return strings.NewReplacer("!", `'\!'`, `\\`, `'\\\\'`).Replace(shellword.Literal(text))
 }

@@ -19,6 +19,7 @@ import (
 
 	"muster/provision/hint"
 	"muster/provision/remote/internal/openssh"
+	"muster/templates/shellword"
 )
 
 // deniedError is a login of ssh that has failed after the host key was verified.
@@ -320,15 +321,15 @@ func (s *sshDialog) explain(o *obstacle, err error) error {
 func (h hop) sshCommand() string {
 	command := "ssh"
 	if h.jumps != "" {
-		command += " -J " + quote(h.jumps)
+		command += " -J " + shellword.Quote(h.jumps)
 	}
 	if h.identityGiven {
-		command += " -i " + quote(h.identityFiles[0])
+		command += " -i " + shellword.Quote(h.identityFiles[0])
 	}
 	if h.port != defaultPort {
 		command += " -p " + strconv.Itoa(h.port)
 	}
-	return command + " " + quote(h.user+"@"+h.destination) + " true"
+	return command + " " + shellword.Quote(h.user+"@"+h.destination) + " true"
 }
 
 func (h hop) questionHint() string {

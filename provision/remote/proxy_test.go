@@ -6,6 +6,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"muster/templates/shellword"
 )
 
 // TestMain lets this program be a ProxyCommand, too.
@@ -36,7 +38,7 @@ func TestProxyCommand(t *testing.T) {
 	w.write("config", `
 Host relayed
   HostName 127.0.0.1
-  ProxyCommand env MUSTER_TEST_RELAY=%h:%p `+quote(program)+`
+  ProxyCommand env MUSTER_TEST_RELAY=%h:%p `+shellword.Script(program)+`
 Host broken
   ProxyCommand sh -c 'echo "no way to %h" >&2; exit 1'
 `)

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"muster/provision/hint"
+	"muster/templates/shellword"
 )
 
 // settings are the SSH configuration of one host: the values of each keyword, in
@@ -90,7 +91,7 @@ func (c clientConfig) resolve(ctx context.Context, t Target, defaultUser string)
 			return s, err
 		}
 		if !strings.Contains(err.Error(), "No user exists for uid") { // as in a container, where ssh does not run at all
-			return nil, hint.Add(err, "correct the configuration until ssh -G "+quote(t.Address)+" works")
+			return nil, hint.Add(err, "correct the configuration until ssh -G "+shellword.Quote(t.Address)+" works")
 		}
 		cause, fix = err, "add your user to /etc/passwd"
 	}

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"muster/provision/hint"
+	"muster/templates/shellword"
 )
 
 // sftpScript fills the file $1 with what an SFTP client writes, after the command $2 has unpacked it. It
@@ -55,7 +56,7 @@ func (h *Host) bySFTP(ctx context.Context, c Command, unpack string, content *bu
 	if !c.AsLogin && !h.privilege.Root {
 		login = h.privilege.User
 	}
-	c.Functions += fmt.Sprintf("content() (\nset -- \"$1\" %s %s %s\n%s)\n", quote(unpack), quote(login), quote(h.sftpDirs), sftpScript)
+	c.Functions += fmt.Sprintf("content() (\nset -- \"$1\" %s %s %s\n%s)\n", shellword.Script(unpack), shellword.Script(login), shellword.Script(h.sftpDirs), sftpScript)
 	answers, stdout := io.Pipe()
 	written := make(chan error, 1)
 	c.Stdout = stdout

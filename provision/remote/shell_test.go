@@ -11,6 +11,7 @@ import (
 
 	"muster/kvserver/test/support/randomtest"
 	"muster/provision/test/support/testenv"
+	"muster/templates/shellword"
 )
 
 // Scripts, arguments and files arrive unchanged whatever the login shell is and
@@ -118,7 +119,7 @@ func TestSudoProblems(t *testing.T) {
 		s, target := pinned(t, w)
 		for name, text := range map[string]string{
 			"id":   "#!/bin/sh\ncase $1 in -un) echo alice;; *) echo 1000;; esac\n",
-			"sudo": "#!/bin/sh\nprintf '%s\\n' " + quote(said) + " >&2\nexit 1\n",
+			"sudo": "#!/bin/sh\nprintf '%s\\n' " + shellword.Script(said) + " >&2\nexit 1\n",
 			"doas": "#!/bin/sh\nexit 1\n",
 		} {
 			s.program(name, text)

@@ -9,6 +9,8 @@ import (
 	"path"
 
 	"github.com/klauspost/compress/gzip"
+
+	"muster/templates/shellword"
 )
 
 // Origin is a way for a host to get the content of a file.
@@ -89,7 +91,7 @@ func (h *Host) Upload(ctx context.Context, f File, p *Payload, progress func(sen
 		return err
 	}
 	h.stage.sums.Delete(staged)
-	return h.transfer(ctx, p.Size, Origin{Script: "cat " + quote(staged)}, Command{
+	return h.transfer(ctx, p.Size, Origin{Script: "cat " + shellword.Script(staged)}, Command{
 		Label: "install " + f.Path, Functions: ChecksumFunction,
 		Script: installScript(`content "$new"`, "checksum", f.Check) + `rm -f "$5"`, Args: append(f.args(p.sum), staged),
 	})

@@ -1,7 +1,8 @@
-// Package shellword writes the words of commands that people copy from muster's output.
+// Package shellword quotes words for a shell: in the commands that people copy from muster's output, and in scripts.
 package shellword
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -10,14 +11,25 @@ import (
 // plain has the characters that no shell changes.
 const plain = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_=:/.,@%+"
 
-// Quote returns a word that a shell reads as s. Characters that a terminal does not show
-// are escaped, which bash, zsh and ksh understand.
+// Literal returns s between single quotes, which every POSIX shell reads.
+func Literal(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
+
+// Script returns words for a script that any POSIX shell can run. Words that need no quotes stay readable.
+func Script(words ...string) string {
+	quoted := slices.Clone(words)
+	for i, w := range words {
+		if w == "" || strings.Trim(w, plain) != "" {
+			quoted[i] = Literal(w)
+		}
+	}
+	return strings.Join(quoted, " ")
+}
+
+// Quote returns a word that a person's shell reads as s. Characters that a terminal does not show
+// are escaped, which bash, zsh and ksh understand, but dash does not.
 func Quote(s string) string {
-	switch {
-	case s != "" && strings.Trim(s, plain) == "":
-		return s
-	case utf8.ValidString(s) && !strings.ContainsFunc(s, func(r rune) bool { return !strconv.IsPrint(r) }):
-		return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+	if utf8.ValidString(s) && !strings.ContainsFunc(s, func(r rune) bool { return !strconv.IsPrint(r) }) {
+		return Script(s)
 	}
 	var b strings.Builder
 	b.WriteString("$'")

@@ -19,7 +19,7 @@ func TestQuote(t *testing.T) {
 	}
 }
 
-// TestShellReadsTheSame has bash read random words back.
+// TestShellReadsTheSame has bash and sh read random words back.
 func TestShellReadsTheSame(t *testing.T) {
 	testenv.Need(t, "bash")
 	r := randomtest.New(t)
@@ -35,13 +35,15 @@ func TestShellReadsTheSame(t *testing.T) {
 		}
 		words[i] = string(word)
 	}
-	out, err := exec.Command("bash", "-c", `printf '%s\0' `+Join(words...)).Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i, got := range strings.Split(strings.TrimSuffix(string(out), "\x00"), "\x00") {
-		if got != words[i] {
-			t.Errorf("%q is read as %q", words[i], got)
+	for shell, line := range map[string]string{"bash": Join(words...), "sh": Script(words...)} {
+		out, err := exec.Command(shell, "-c", `printf '%s\0' `+line).Output()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i, got := range strings.Split(strings.TrimSuffix(string(out), "\x00"), "\x00") {
+			if got != words[i] {
+				t.Errorf("%s reads %q as %q", shell, words[i], got)
+			}
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"muster/provision/internal/etcd/etcdconfig"
 	"muster/provision/inventory"
 )
 
@@ -46,13 +47,9 @@ type ComponentFile struct {
 
 // values returns the values of a flag, which can be repeated or have commas.
 func (p Component) values(flag string) (all []string) {
-	for i, arg := range p.args {
-		name, value, joined := strings.Cut(arg, "=")
-		if !joined && i+1 < len(p.args) {
-			value = p.args[i+1]
-		}
-		if name == "--"+flag && value != "" {
-			all = append(all, strings.Split(value, ",")...)
+	for _, a := range etcdconfig.Arguments(p.args) {
+		if a.Name == flag && a.Value != "" {
+			all = append(all, strings.Split(a.Value, ",")...)
 		}
 	}
 	return all

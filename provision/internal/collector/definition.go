@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"muster/provision/base/section"
+	"muster/provision/internal/etcd/etcdconfig"
 	"muster/provision/internal/host/hostdata"
 	"muster/provision/internal/host/query"
 	"muster/provision/remote"
@@ -78,15 +79,15 @@ func (d definition) untriedFlags(running Component) (names []string) {
 		return nil
 	}
 	own := d.args[slices.IndexFunc(d.args, func(word string) bool { return path.Base(word) == APIServer })+1:] // without those of a wrapper
-	now, next := flagsOf(strings.Fields(strings.Join(running.args, " "))), flagsOf(own)
+	now, next := etcdconfig.Of(strings.Fields(strings.Join(running.args, " ")), nil), etcdconfig.Of(own, nil)
 	for name, value := range next {
 		if value != now[name] && !strings.ContainsAny(value, `%"'\`) { // systemd or a shell replaces these
-			names = append(names, oneLine(name))
+			names = append(names, "--"+oneLine(name))
 		}
 	}
 	for name := range now {
 		if _, kept := next[name]; !kept {
-			names = append(names, name)
+			names = append(names, "--"+name)
 		}
 	}
 	slices.Sort(names)

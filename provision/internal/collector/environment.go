@@ -14,6 +14,7 @@ import (
 	"muster/provision/internal/host/query"
 	"muster/provision/inventory"
 	"muster/provision/onhost/diskroom"
+	"muster/templates/shellword"
 )
 
 //go:embed scripts/environment.sh
@@ -24,16 +25,16 @@ var environmentFunctions string
 func environmentScript(h *Host, command []string) string {
 	script := imageRulesScript(h) + diskroom.EvictionScript
 	if h.unit().IsPod() {
-		script += scriptLine("other_manifests", h.unit().Manifest) + "\n"
+		script += shellword.Script("other_manifests", h.unit().Manifest) + "\n"
 	} else if len(command) > 0 {
-		script += scriptLine("needs_program", command[0]) + "\n"
+		script += shellword.Script("needs_program", command[0]) + "\n"
 	}
 	words := []string{"count_inodes"}
 	for _, disk := range fileSystemsOf(h) {
 		words = append(words, disk.Mount)
 	}
 	if len(words) > 1 {
-		script += scriptLine(words...) + "\n"
+		script += shellword.Script(words...) + "\n"
 	}
 	return script
 }

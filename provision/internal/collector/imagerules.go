@@ -10,6 +10,7 @@ import (
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/etcd/etcdconfig"
 	"muster/provision/internal/host/image"
+	"muster/templates/shellword"
 )
 
 // imageRulesFunctions have image_rules IMAGE. It prints the configuration of the kubelet, and the two files in which
@@ -24,7 +25,7 @@ func imageRulesScript(h *Host) string {
 	if !h.unit().IsPod() || err != nil {
 		return ""
 	}
-	return imageRulesFunctions + scriptLine("image_rules", pod.Image) + "\n"
+	return imageRulesFunctions + shellword.Script("image_rules", pod.Image) + "\n"
 }
 
 // imageBarOf returns why a kubelet would ask a registry before it starts the image, which no registry has. Later

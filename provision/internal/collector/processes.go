@@ -114,12 +114,3 @@ func startOf(stat, bootLine string) time.Time {
 	}
 	return time.Unix(boot, 0).Add(time.Duration(ticks) * (time.Second / ticksPerSecond))
 }
-
-// scriptLine quotes words for any POSIX shell. Package shellword writes for people, in a form that dash lacks.
-func scriptLine(words ...string) string {
-	quoted := make([]string, len(words))
-	for i, word := range words {
-		quoted[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-	}
-	return strings.Join(quoted, " ")
-}

@@ -23,6 +23,7 @@ import (
 	"muster/provision/onhost/diskroom"
 	"muster/provision/remote"
 	"muster/templates"
+	"muster/templates/shellword"
 )
 
 // settings also has the command and the variables of the next start, with the drop-ins. A variable can have a secret.
@@ -55,7 +56,7 @@ func readSettings(ctx context.Context, cluster *inventory.Cluster, h *Host, to *
 	}
 	sections, err := h.runParts(ctx, remote.Command{
 		Label: "read the settings of the member", Functions: tryStartFunction + listFunction + environmentFunctions + settingsFunction + kubelet,
-		Script: trialScript(h, next) + listScript(cluster, h) + environmentScript(h, installed) + scriptLine("print_settings", h.mainPID(), name),
+		Script: trialScript(h, next) + listScript(cluster, h) + environmentScript(h, installed) + shellword.Script("print_settings", h.mainPID(), name),
 	})
 	if err != nil {
 		return diagnosis.Settings{}, err
@@ -137,7 +138,10 @@ func compareSettings(sections section.List, installed, wanted []string, sameRele
 	if len(installed) > 0 && running[0] == installed[0] && override == "" {
 		inEffect, s.Stale = running, len(differences(running, installed, true)) > 0
 	}
-	s.DataDir, s.DataDirFile = flagsOf(inEffect)["--data-dir"], override
+	if len(wanted) > 0 { // the flags of a wrapper, such as ionice, are not the server's
+		inEffect = inEffect[max(0, slices.Index(inEffect, wanted[0])):]
+	}
+	s.DataDir, s.DataDirFile = etcdconfig.Of(inEffect, nil)["data-dir"], override
 	s.Differences = differences(inEffect, wanted, sameRelease || override != "")
 	switch {
 	case len(s.Differences) > 0 && override != "":
@@ -151,47 +155,31 @@ func compareSettings(sections section.List, installed, wanted []string, sameRele
 var (
 	serverVariable = regexp.MustCompile(`\bETCD_[A-Z0-9_]+`)
 	// placement matches the flags that count only at the first start, or have findings of their own.
-	placement = regexp.MustCompile(`^--(initial-.*|.*-urls|data-dir)$`)
+	placement = regexp.MustCompile(`^(initial-.*|.*-urls|data-dir)$`)
 )
 
 // isEdited leaves out the flags that apply takes from the installed unit.
 func isEdited(have, want []string) bool {
-	is, should := flagsOf(have), flagsOf(want)
-	for _, kept := range []string{"--initial-cluster", "--initial-cluster-state"} {
+	is, should := etcdconfig.Of(have, nil), etcdconfig.Of(want, nil)
+	for _, kept := range []string{"initial-cluster", "initial-cluster-state"} {
 		delete(is, kept)
 		delete(should, kept)
 	}
-	for _, flags := range []map[string]string{is, should} {
-		token, _ := report.SplitToken(flags["--initial-cluster-token"])
-		flags["--initial-cluster-token"] = cmp.Or(token, inventory.StackedToken)
+	for _, flags := range []etcdconfig.Flags{is, should} {
+		token, _ := report.SplitToken(flags["initial-cluster-token"])
+		flags["initial-cluster-token"] = cmp.Or(token, inventory.StackedToken)
 	}
 	return !maps.Equal(is, should)
 }
 
 func differences(have, want []string, all bool) (texts []string) {
-	is, should := flagsOf(have), flagsOf(want)
+	is, should := etcdconfig.Of(have, nil), etcdconfig.Of(want, nil)
 	both := maps.Clone(is)
 	maps.Copy(both, should)
 	for _, name := range slices.Sorted(maps.Keys(both)) {
 		if is[name] != should[name] && !placement.MatchString(name) && (all || is[name] != "" && should[name] != "") {
-			texts = append(texts, fmt.Sprintf("%s is %s instead of %s", name, cmp.Or(is[name], "unset"), cmp.Or(should[name], "unset")))
+			texts = append(texts, fmt.Sprintf("--%s is %s instead of %s", name, cmp.Or(is[name], "unset"), cmp.Or(should[name], "unset")))
 		}
 	}
 	return texts
-}
-
-func flagsOf(command []string) map[string]string {
-	flags := map[string]string{}
-	for i, word := range command {
-		switch name, value, joined := strings.Cut(word, "="); {
-		case !strings.HasPrefix(name, "--"):
-		case joined:
-			flags[name] = value
-		case i+1 < len(command) && !strings.HasPrefix(command[i+1], "--"):
-			flags[name] = command[i+1]
-		default:
-			flags[name] = "true"
-		}
-	}
-	return flags
 }

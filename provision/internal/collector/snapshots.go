@@ -17,6 +17,7 @@ import (
 	"muster/provision/inventory"
 	"muster/provision/remote"
 	"muster/provision/snapshot"
+	"muster/templates/shellword"
 )
 
 // listFunction is the only script that lists the snapshots on a host.
@@ -119,7 +120,7 @@ func ReadSnapshots(ctx context.Context, cluster *inventory.Cluster, h Host) Read
 
 // listScript is ReadSnapshots as a part of another script.
 func listScript(cluster *inventory.Cluster, h *Host) string {
-	return scriptLine(append([]string{"list_snapshots", cluster.Name}, h.snapshotDirs()...)...) + "\n"
+	return shellword.Script(append([]string{"list_snapshots", cluster.Name}, h.snapshotDirs()...)...) + "\n"
 }
 
 // snapshotsIn returns the snapshots in the sections of listScript, and the bytes of the scheduled ones.

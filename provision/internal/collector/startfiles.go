@@ -9,7 +9,9 @@ import (
 	"slices"
 	"strconv"
 
+	"muster/provision/internal/etcd/etcdconfig"
 	"muster/provision/internal/host/baseline"
+	"muster/templates/shellword"
 )
 
 //go:embed scripts/startfiles.sh
@@ -17,17 +19,17 @@ var startFilesFunctions string
 
 // The flags of a kube-apiserver that name files.
 var (
-	pemFlag      = regexp.MustCompile(`(ca|cert|key)-?file$|^--kubelet-(client-key|client-certificate|certificate-authority)$`)
-	reloadedFlag = regexp.MustCompile(`^--(encryption-provider|authentication|authorization)-config$`)
+	pemFlag      = regexp.MustCompile(`(ca|cert|key)-?file$|^kubelet-(client-key|client-certificate|certificate-authority)$`)
+	reloadedFlag = regexp.MustCompile(`^(encryption-provider|authentication|authorization)-config$`)
 	readOnceFlag = regexp.MustCompile(`-(config|policy|auth)-file$`)
 )
 
 // startFilesScript returns the calls of startfiles.sh for a kube-apiserver.
 func (p Component) startFilesScript(earlier baseline.Picture) string {
 	script := "root=/proc/" + cmp.Or(p.PID, "none") + "/root\n"
-	call := func(words ...string) { script += scriptLine(words...) + "\n" }
+	call := func(words ...string) { script += shellword.Script(words...) + "\n" }
 	const precision = 2 // of the start of a process, in seconds
-	flags, started := flagsOf(p.args), strconv.FormatInt(max(0, p.Started.Unix()+precision), 10)
+	flags, started := etcdconfig.Of(p.args, nil), strconv.FormatInt(max(0, p.Started.Unix()+precision), 10)
 	for _, name := range slices.Sorted(maps.Keys(flags)) {
 		switch file := flags[name]; {
 		case !path.IsAbs(file):
@@ -39,7 +41,7 @@ func (p Component) startFilesScript(earlier baseline.Picture) string {
 			call("read_once", file, started, earlier.SumAt(file, p.Started))
 		}
 	}
-	if cert, key := flags["--tls-cert-file"], flags["--tls-private-key-file"]; path.IsAbs(cert) && path.IsAbs(key) {
+	if cert, key := flags["tls-cert-file"], flags["tls-private-key-file"]; path.IsAbs(cert) && path.IsAbs(key) {
 		call("needs_pair", cert, key)
 	}
 	if p.Unit != "" {

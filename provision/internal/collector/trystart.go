@@ -12,6 +12,7 @@ import (
 	"muster/kvserver/report"
 	"muster/provision/base/section"
 	"muster/provision/remote"
+	"muster/templates/shellword"
 )
 
 //go:embed scripts/trystart.sh
@@ -21,7 +22,7 @@ var tryStartFunction string
 const exitTimedOut = 124
 
 // trialScript lets the server of a host check its start with a command line. It runs no other program than
-// muster's own. etcd and earlier releases refuse the flag before they do anything.
+// muster's own. etcd refuses the flag before it does anything.
 func trialScript(h *Host, command []string) string {
 	unit, program := h.unit().Name, path.Join(h.Want.Programs.Dir, h.Want.Programs.Server)
 	unfinished := h.Facts.Restoring.Snapshot != "" || h.Facts.Adoption.Begun() || h.Facts.Adoption.Returning != ""
@@ -33,7 +34,7 @@ func trialScript(h *Host, command []string) string {
 	case command[0] != program:
 		return ""
 	}
-	return scriptLine(append([]string{"try_start", unit, program, report.CheckStartFlag}, command[1:]...)...) + "\n"
+	return shellword.Script(append([]string{"try_start", unit, program, report.CheckStartFlag}, command[1:]...)...) + "\n"
 }
 
 // trialOf returns the reasons for which the member would not start. The reading is absent if its server cannot tell.

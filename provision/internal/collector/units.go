@@ -20,6 +20,7 @@ import (
 	"muster/provision/internal/host/query"
 	"muster/provision/internal/host/supervisor"
 	"muster/provision/remote"
+	"muster/templates/shellword"
 )
 
 //go:embed scripts/log.sh
@@ -57,7 +58,7 @@ func readLog(ctx context.Context, h *Host, to *diagnosis.Host) {
 		log.MissingProgram = sections.Get("missing-program").Subject
 	}
 	switch {
-	case serves && unknown == nil && age > crashShown: // under the unit of 0.5.0 the metrics lack the start
+	case serves && unknown == nil && age > crashShown: // the metrics, which also have the start, may not have answered
 		log = diagnosis.Log{}
 	case serves:
 		log = diagnosis.Log{Crash: crashIn(log.Lines)}
@@ -149,7 +150,7 @@ func (c *reader) peersScript() string {
 			filter = append(filter, port)
 		}
 	}
-	list := scriptLine("must", "ss", "-Htin", "state", "established", "( "+strings.Join(filter, " or ")+" )")
+	list := shellword.Script("must", "ss", "-Htin", "state", "established", "( "+strings.Join(filter, " or ")+" )")
 	return "if command -v ss >/dev/null; then section peers; " + list + "\nfi"
 }
 

@@ -22,9 +22,10 @@ import (
 	"net"
 	"os"
 	"slices"
-	"strings"
 	"sync"
 	"time"
+
+	"muster/templates/shellword"
 )
 
 // Offer is the line of JSON that the server prints.
@@ -48,12 +49,11 @@ const (
 // Script returns a shell script that reads a secret, and prints its file from the server at an address. It uses
 // the path $1 for a temporary file. Only the checksum tells whether the output is complete.
 func (o Offer) Script(address string, limit time.Duration) string {
-	quote := func(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }
 	return fmt.Sprintf(`printf %%s %s >"$1"
 fetched=0
 timeout %d openssl s_client -quiet -verify_quiet -verify_return_error -verify_hostname %s -CAfile "$1" -connect %s || fetched=$?
 rm -f "$1"
-[ $fetched = 0 ]`, quote(o.Certificate), int(limit.Seconds())+1, serverName, quote(address))
+[ $fetched = 0 ]`, shellword.Literal(o.Certificate), int(limit.Seconds())+1, serverName, shellword.Literal(address))
 }
 
 // Serve offers files at an address, or at another port if that one is taken. It returns when in ends, or

@@ -25,18 +25,35 @@ func Of(arguments, environment []string) Flags {
 			flags.set(strings.ToLower(strings.ReplaceAll(flag, "_", "-")), value)
 		}
 	}
-	for i, word := range arguments {
+	for _, a := range Arguments(arguments) {
+		if a.IsSwitch {
+			a.Value = "true"
+		}
+		flags.set(a.Name, a.Value)
+	}
+	return flags
+}
+
+// Argument is one flag of a command line. Its name has no dashes.
+type Argument struct {
+	Name, Value string
+	IsSwitch    bool
+}
+
+// Arguments returns the flags of a command line in their order, also repeated ones. It skips the program.
+func Arguments(words []string) (all []Argument) {
+	for i, word := range words {
 		switch name, value, joined := strings.Cut(strings.TrimLeft(word, "-"), "="); {
 		case !flagWord.MatchString(word):
 		case joined:
-			flags.set(name, value)
-		case i+1 < len(arguments) && !flagWord.MatchString(arguments[i+1]):
-			flags.set(name, arguments[i+1])
+			all = append(all, Argument{Name: name, Value: value})
+		case i+1 < len(words) && !flagWord.MatchString(words[i+1]):
+			all = append(all, Argument{Name: name, Value: words[i+1]})
 		default:
-			flags.set(name, "true")
+			all = append(all, Argument{Name: name, IsSwitch: true})
 		}
 	}
-	return flags
+	return all
 }
 
 func (f Flags) set(name, value string) {

@@ -3,6 +3,7 @@
 package planning
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -304,7 +305,7 @@ func (c *comparison) unit() {
 		if _, exists := c.Have.Files[f.Path]; !exists {
 			created := &c.changes[len(c.changes)-1]
 			for _, flag := range slices.Sorted(maps.Keys(unit.Flags)) {
-				created.Details = append(created.Details, "--"+flag+": "+option{value: unit.Flags[flag]}.shown())
+				created.Details = append(created.Details, "--"+flag+": "+cmp.Or(unit.Flags[flag], "set"))
 			}
 		}
 	}

@@ -1,34 +1,15 @@
 package planning
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
 	"muster/kvserver/report"
+	"muster/provision/internal/etcd/etcdconfig"
 	"muster/provision/internal/host/desired"
 	"muster/templates"
 )
-
-// option is one flag of a command line. A switch has no value.
-type option struct{ name, value string }
-
-// options reads the words of a command line behind the program.
-func options(words []string) []option {
-	var all []option
-	for i := 0; i < len(words); i++ {
-		name, ok := strings.CutPrefix(words[i], "--")
-		if !ok {
-			continue
-		}
-		name, value, joined := strings.Cut(name, "=")
-		if !joined && i+1 < len(words) && !strings.HasPrefix(words[i+1], "--") {
-			i++
-			value = words[i]
-		}
-		all = append(all, option{name, value})
-	}
-	return all
-}
 
 // unitDetails names the flags and settings in which two texts differ, as read
 // takes them apart.
@@ -42,7 +23,7 @@ func unitDetails(have, want string, read func(string) ([]string, []templates.Set
 	if program(haveCommand) != program(wantCommand) {
 		details = append(details, arrow("program", program(haveCommand), program(wantCommand)))
 	}
-	details = append(details, flagDetails(options(haveCommand), options(wantCommand))...)
+	details = append(details, flagDetails(etcdconfig.Arguments(haveCommand), etcdconfig.Arguments(wantCommand))...)
 	details = append(details, settingDetails(haveSettings, wantSettings)...)
 	if len(details) == 0 {
 		details = []string{"only its comments or its layout differ"}
@@ -67,30 +48,23 @@ func arrow(name, from, to string) string {
 	return name + ": " + from + " -> " + to
 }
 
-func flagDetails(have, want []option) []string {
+func flagDetails(have, want []etcdconfig.Argument) []string {
 	var details []string
 	for _, w := range want {
-		i := slices.IndexFunc(have, func(h option) bool { return h.name == w.name })
+		i := slices.IndexFunc(have, func(h etcdconfig.Argument) bool { return h.Name == w.Name })
 		switch {
 		case i < 0:
-			details = append(details, "--"+w.name+": not set -> "+w.shown())
-		case have[i] != w:
-			details = append(details, arrow("--"+w.name, have[i].value, w.value))
+			details = append(details, "--"+w.Name+": not set -> "+cmp.Or(w.Value, "set"))
+		case have[i].Value != w.Value:
+			details = append(details, arrow("--"+w.Name, have[i].Value, w.Value))
 		}
 	}
 	for _, h := range have {
-		if !slices.ContainsFunc(want, func(w option) bool { return w.name == h.name }) {
-			details = append(details, "--"+h.name+": "+h.shown()+" -> not set")
+		if !slices.ContainsFunc(want, func(w etcdconfig.Argument) bool { return w.Name == h.Name }) {
+			details = append(details, "--"+h.Name+": "+cmp.Or(h.Value, "set")+" -> not set")
 		}
 	}
 	return details
-}
-
-func (f option) shown() string {
-	if f.value == "" {
-		return "set"
-	}
-	return f.value
 }
 
 // settingDetails compares settings, of which one name may occur several times.
@@ -118,15 +92,15 @@ func settingDetails(have, want []templates.Setting) []string {
 }
 
 // commandOf reads the command line from a unit or the manifest of a static pod.
-func commandOf(unit string) (flags []option, isPod bool) {
+func commandOf(unit string) (flags []etcdconfig.Argument, isPod bool) {
 	if pod, _, err := templates.ReadPod(unit); err == nil {
-		return options(pod), true
+		return etcdconfig.Arguments(pod), true
 	}
 	command, _, err := templates.ReadUnit(unit)
 	if err != nil {
 		return nil, false
 	}
-	return options(command), false
+	return etcdconfig.Arguments(command), false
 }
 
 // Addresses reads from a unit, or the manifest of a static pod, where its member
@@ -134,15 +108,15 @@ func commandOf(unit string) (flags []option, isPod bool) {
 func Addresses(unit string, want desired.Member) desired.Member {
 	flags, _ := commandOf(unit)
 	for _, f := range flags {
-		first, _, _ := strings.Cut(f.value, ",")
+		first, _, _ := strings.Cut(f.Value, ",")
 		if first == "" {
 			continue
 		}
-		switch f.name {
+		switch f.Name {
 		case "advertise-client-urls":
 			want.ClientURL = first
 		case "data-dir":
-			want.DataDir = f.value
+			want.DataDir = f.Value
 		case "initial-advertise-peer-urls":
 			want.PeerURL = first
 		case "listen-metrics-urls":
@@ -160,13 +134,13 @@ func BootstrapOf(unit string) (b desired.Bootstrap, ok bool) {
 		b.State = "new" // as etcd takes it when it is not told
 	}
 	for _, f := range flags {
-		switch f.name {
+		switch f.Name {
 		case "initial-cluster":
-			b.InitialCluster = f.value
+			b.InitialCluster = f.Value
 		case "initial-cluster-state":
-			b.State = f.value
+			b.State = f.Value
 		case "initial-cluster-token":
-			_, b.TokenSuffix = report.SplitToken(f.value)
+			_, b.TokenSuffix = report.SplitToken(f.Value)
 		}
 	}
 	return b, b.InitialCluster != "" && (b.State == "new" || b.State == "existing")

@@ -20,6 +20,7 @@ import (
 	"muster/provision/base/section"
 	"muster/provision/internal/host/desired"
 	"muster/provision/internal/host/hostdata"
+	"muster/templates/shellword"
 )
 
 // Functions returns the functions for the member of a host. They go before the
@@ -32,10 +33,7 @@ func Functions(want desired.Host) string {
 	return assign("unit_file", unit.Path) + assign("unit_manifest", unit.Manifest) + assign("unit_data", want.Member.DataDir) + PodFunctions + kubelet
 }
 
-// assign sets a variable. The inventory admits no name or path with a quote.
-func assign(name, value string) string {
-	return name + "='" + strings.ReplaceAll(value, "'", `'\''`) + "'\n"
-}
+func assign(name, value string) string { return name + "=" + shellword.Literal(value) + "\n" }
 
 //go:embed scripts/systemd.sh
 var systemd string
