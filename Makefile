@@ -29,7 +29,7 @@ REFERENCES := etcd:etcd-server prometheus:prometheus krb5kdc:krb5-kdc kadmin.loc
 REFERENCES += dropbearconvert:dropbear-bin
 
 # The tests of these packages run many clusters at once, so the packages run one after the other.
-CLUSTER_PACKAGES := muster/provision/test/simulated/clusters muster/provision/test/simulated/drill muster/cmd/muster
+CLUSTER_PACKAGES := muster/provision/test/simulated/clusters muster/provision/test/simulated/drill muster/cmd/muster/test
 SERVER_PACKAGES = $(filter-out muster/kvserver/test/%,$(shell $(GO) list ./kvserver/...)) muster/kvserver/test/answers
 
 TESTFLAGS ?=

@@ -3,7 +3,7 @@
 HOSTS ?= 50,125,250,500
 INVENTORIES ?= 10,25,50,100
 test-fleet:
-	$(GO) test -count=1 -timeout 3h -v -run 'TestFleet$$' ./cmd/muster -hosts $(HOSTS) -inventories $(INVENTORIES) $(TESTFLAGS)
+	$(GO) test -count=1 -timeout 3h -v -run 'TestFleet$$' ./cmd/muster/test -hosts $(HOSTS) -inventories $(INVENTORIES) $(TESTFLAGS)
 
 test-memory:
 	$(GO) test -count=1 -v -timeout 30m -run 'TestMeasure|TestLimits' ./kvserver/test/overload -overload.measure $(TESTFLAGS)
@@ -53,7 +53,7 @@ bench-kubernetes:
 	cd provision/test/controlplane/kubernetes && $(GO) test -count=1 -timeout 6h -v -run TestSimulatedNodes . -without-stacked -simulated-nodes $(NODES) $(TESTFLAGS)
 
 bench-top:
-	$(GO) test -count=1 -v -timeout 30m -run TestMeasureTop ./cmd/muster -top.keys 1000000 $(TESTFLAGS)
+	$(GO) test -count=1 -v -timeout 30m -run TestMeasureTop ./cmd/muster/test -top.keys 1000000 $(TESTFLAGS)
 
 BENCH ?= .
 bench-functions:

@@ -7,7 +7,7 @@ test-repeated:
 	$(GO) test -count=1 -v -timeout 90m $(TESTFLAGS) ./provision/test/simulated/clusters -adopted 3 -etcd-members 3 -access-seeds $(SEEDS)
 	$(GO) test -count=1 -v -run TestModel $(TESTFLAGS) ./kvserver/internal/api/growthlimit -growthlimit.seeds $(SEEDS)
 	$(GO) test -count=1 -v -run TestSameAsSSH $(TESTFLAGS) ./provision/remote -configurations $(SEEDS)
-	$(GO) test -count=1 -v -timeout 60m -run TestOnSimulatedHosts $(TESTFLAGS) ./cmd/muster -kills 30
+	$(GO) test -count=1 -v -timeout 60m -run TestOnSimulatedHosts $(TESTFLAGS) ./cmd/muster/test -kills 30
 
 test-crashes:
 	$(GO) test -count=1 -v -timeout 20m $(TESTFLAGS) -run TestEveryCrashPoint ./kvserver/internal/replica -replica.every-crash

@@ -123,16 +123,65 @@ func TestPlantedUpwardImportIsFound(t *testing.T) {
 	}
 }
 
-// The longer a chain of imports, the more packages a reader has to know to follow one call.
-func TestImportsOfTheInstallerAreShallow(t *testing.T) {
-	const limit = 20
-	imports, chains := productImports(t), graph{}
+// commands is the folder with a package for each group of muster's commands.
+const commands = "cmd/muster/internal/command/"
+
+// importsAmongCommands returns the imports from one group of commands into another.
+func importsAmongCommands(imports graph) (found []string) {
+	for _, importer := range slices.Sorted(maps.Keys(imports)) {
+		for _, imported := range imports[importer] {
+			if from, _ := entries(importer, imported); path.Dir(from)+"/" == commands {
+				found = append(found, importer+" imports "+imported)
+			}
+		}
+	}
+	return found
+}
+
+func TestNoCommandImportsAnother(t *testing.T) {
+	imports := productImports(t)
+	if found := importsAmongCommands(imports); found != nil {
+		t.Errorf("move the code that both commands need below them, such as into ui:\n%s", strings.Join(found, "\n"))
+	}
+	for importer, imported := range map[string]string{"repair": "setup", "backup": "inspect/tunnel"} {
+		if imports[commands+importer] == nil || imports[commands+imported] == nil {
+			t.Errorf("%s lacks the package %s or %s", commands, importer, imported)
+		}
+		if planted := (graph{commands + importer: {commands + imported}}); importsAmongCommands(planted) == nil {
+			t.Errorf("an import of %s in %s is not found", imported, importer)
+		}
+	}
+}
+
+// Only the subfolders with packages of the product count.
+func TestFoldersHaveFewSubfolders(t *testing.T) {
+	const limit = 12
+	subfolders := graph{}
+	for importer, imported := range productImports(t) {
+		for _, dir := range append(imported, importer) {
+			for ; dir != "."; dir = path.Dir(dir) {
+				if parent := path.Dir(dir); !slices.Contains(subfolders[parent], dir) {
+					subfolders[parent] = append(subfolders[parent], dir)
+				}
+			}
+		}
+	}
+	for folder, found := range subfolders {
+		if len(found) > limit {
+			t.Errorf("%s has %d subfolders, more than %d: %v", folder, len(found), limit, found)
+		}
+	}
+}
+
+// longestChain returns the longest chain of imports from a package on, among the packages with a prefix.
+func (g graph) longestChain(from, prefix string) []string {
+	chains := graph{}
 	var longest func(dir string) []string
 	longest = func(dir string) []string {
 		if chains[dir] == nil {
 			var rest []string
-			for _, imported := range imports[dir] {
-				if len(longest(imported)) > len(rest) {
+			for _, imported := range g[dir] {
+				if strings.HasPrefix(imported, prefix) && len(longest(imported)) > len(rest) {
 					rest = longest(imported)
 				}
 			}
@@ -140,7 +189,18 @@ func TestImportsOfTheInstallerAreShallow(t *testing.T) {
 		}
 		return chains[dir]
 	}
-	if chain := longest("cmd/muster"); len(chain) > limit {
-		t.Errorf("a chain of %d imports, more than %d: %v", len(chain), limit, chain)
+	return longest(from)
+}
+
+// The longer a chain of imports, the more packages a reader has to know to follow one call.
+func TestImportsOfTheInstallerAreShallow(t *testing.T) {
+	imports := productImports(t)
+	for _, part := range []struct {
+		from, prefix string
+		limit        int
+	}{{"cmd/muster", "cmd/muster/", 10}, {"provision", "", 17}} {
+		if chain := imports.longestChain(part.from, part.prefix); len(chain) > part.limit {
+			t.Errorf("a chain of %d imports, more than %d: %v", len(chain), part.limit, chain)
+		}
 	}
 }

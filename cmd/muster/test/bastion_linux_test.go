@@ -1,4 +1,4 @@
-package main
+package test
 
 import (
 	"fmt"
@@ -10,6 +10,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"muster/cmd/muster/internal/inventories"
 	"muster/provision/inventory"
 	"muster/provision/simulated"
 )
@@ -44,7 +45,7 @@ func TestScreenOfUnreachableHosts(t *testing.T) {
 	for _, cluster.SSH.Bastion = range []*inventory.SSH{nil, bastion} {
 		text, err = yaml.Marshal(cluster)
 		must(err)
-		must(os.WriteFile(filepath.Join(dir, defaultInventory), text, 0o600))
+		must(os.WriteFile(filepath.Join(dir, inventories.DefaultFile), text, 0o600))
 		applied := w.onTerminal(t, dir, []string{"apply", "--binary-dir", w.programs})
 		status := w.onTerminal(t, dir, []string{"status"})
 		screen := "$ muster apply\n" + applied[max(0, strings.Index(applied, "error: ")):] +

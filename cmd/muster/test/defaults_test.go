@@ -1,4 +1,4 @@
-package main
+package test
 
 import (
 	"maps"
@@ -38,7 +38,7 @@ func TestInventoriesHaveTheSameDefaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	mustHaveDefaults(t, string(written), "quota-backend-bytes")
-	for _, page := range []string{"../../README.md", "../../docs/inventory.md"} {
+	for _, page := range []string{"../../../README.md", "../../../docs/inventory.md"} {
 		mustHaveDefaults(t, manual.Read(t, page).File("yaml", "cluster:"))
 	}
 }

@@ -1,9 +1,8 @@
-package main
+package test
 
 import (
 	"flag"
 	"fmt"
-	"io"
 	"os"
 	"regexp"
 	"runtime"
@@ -20,13 +19,13 @@ var update = flag.Bool("update", false, "rewrite the generated pages")
 
 // TestCommandsPage compares docs/commands.md with the help of the program.
 func TestCommandsPage(t *testing.T) {
-	root := newRootCommand(&app{out: io.Discard, err: io.Discard})
+	root := newRoot()
 	var page strings.Builder
 	fmt.Fprintf(&page, "## Flags of every command\n\n%s", flagBlock(root.PersistentFlags().FlagUsages()))
 	shared := sharedFlags(root)
 	fmt.Fprintf(&page, "\n## Shared flags\n\n%s", flagBlock(shared.FlagUsages()))
 	describe(&page, root, shared)
-	section.Check(t, "../../docs/commands.md", page.String(), *update)
+	section.Check(t, "../../../docs/commands.md", page.String(), *update)
 }
 
 // sharedFlags returns the flags that the page explains once, because many commands have them.
@@ -88,7 +87,7 @@ var varies = regexp.MustCompile(`[0-9a-f]{16}|https://\S+|\b(leader|follower)\b|
 // readmeShows compares the output of the demo in README.md with that of a run, or writes it with -update.
 func readmeShows(t *testing.T, story string) {
 	t.Helper()
-	readme, err := os.ReadFile("../../README.md")
+	readme, err := os.ReadFile("../../../README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +99,7 @@ func readmeShows(t *testing.T, story string) {
 	if *update {
 		shown := regexp.MustCompile(`(?sm)^\d of \d members started.*?^get greeting [^\n]*`).FindString(story)
 		shown = regexp.MustCompile(`(?m)^.`).ReplaceAllString(shown, "    $0")
-		if err := os.WriteFile("../../README.md", []byte(strings.Replace(string(readme), sample, shown, 1)), 0o644); err != nil {
+		if err := os.WriteFile("../../../README.md", []byte(strings.Replace(string(readme), sample, shown, 1)), 0o644); err != nil {
 			t.Fatal(err)
 		}
 		return

@@ -1,4 +1,4 @@
-package main
+package test
 
 import (
 	"bytes"
@@ -130,6 +130,13 @@ func startFleet(t *testing.T, hosts, inventories int) string {
 		t.Fatal(err)
 	}
 	return file
+}
+
+// jsonEvent has the fields that the tests read from a line of --events or --output json.
+type jsonEvent struct {
+	Time                      time.Time
+	Kind                      provision.EventKind
+	Cluster, Step, Host, Text string
 }
 
 // measured has the measurements of one run of muster.

@@ -1,4 +1,4 @@
-package main
+package test
 
 import (
 	"encoding/json"
@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"muster/cmd/muster/internal/operation"
 	"muster/provision/plan"
 )
 
@@ -110,7 +111,7 @@ func TestRepeatedDrillNeedsOnlyYes(t *testing.T) {
 	installed(saveOld)(s)
 	s.use(1, 2)
 	s.mustRun("restore", "old.db", "--copy")
-	if again := s.run("restore", "old.db", "--copy"); again.code == 0 || strings.Contains(again.text, loseFlag) {
+	if again := s.run("restore", "old.db", "--copy"); again.code == 0 || strings.Contains(again.text, operation.LoseFlag) {
 		t.Errorf("the second drill asks:\n%s", again.text)
 	}
 	s.mustRun("restore", "old.db", "--copy", "--yes")

@@ -1,4 +1,4 @@
-package main
+package test
 
 import (
 	"maps"
@@ -226,7 +226,7 @@ func TestEveryCommandIsJudged(t *testing.T) {
 			walk(c)
 		}
 	}
-	walk(newRootCommand(&app{}))
+	walk(newRoot())
 	judged := slices.AppendSeq(harmless(), maps.Keys(harms()))
 	if slices.Sort(judged); !slices.Equal(judged, slices.Sorted(slices.Values(commands))) {
 		t.Errorf("the commands are\n%q\nbut harms and harmless have\n%q", slices.Sorted(slices.Values(commands)), judged)

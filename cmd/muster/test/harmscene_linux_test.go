@@ -1,4 +1,4 @@
-package main
+package test
 
 import (
 	"bytes"
@@ -16,6 +16,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"muster/cmd/muster/internal/inventories"
 	"muster/kvserver/test/support/wait"
 	"muster/provision"
 	"muster/provision/etcdclient"
@@ -71,7 +72,7 @@ func (s *scene) set(key string, value any) {
 		delete(s.fields, key)
 	}
 	text, err := yaml.Marshal(s.fields)
-	s.must(errors.Join(err, os.WriteFile(s.path(defaultInventory), text, 0o600)))
+	s.must(errors.Join(err, os.WriteFile(s.path(inventories.DefaultFile), text, 0o600)))
 }
 
 // use makes some hosts the controllers.
@@ -82,7 +83,7 @@ func (s *scene) useEtcd() {
 }
 
 func (s *scene) cluster() *inventory.Cluster {
-	file, err := os.Open(s.path(defaultInventory))
+	file, err := os.Open(s.path(inventories.DefaultFile))
 	s.must(err)
 	defer file.Close()
 	c, _, err := inventory.Load(file.Name(), file)

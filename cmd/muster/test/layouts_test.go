@@ -1,11 +1,10 @@
-package main
+package test
 
 import (
 	"bytes"
 	"crypto/ed25519"
 	"encoding/json"
 	"encoding/pem"
-	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -18,6 +17,8 @@ import (
 	"golang.org/x/crypto/ssh"
 	"gopkg.in/yaml.v3"
 
+	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/ui/errortext"
 	"muster/kvserver/test/support/manual"
 	"muster/provision"
 	"muster/provision/inventory"
@@ -37,22 +38,22 @@ type layoutRow struct {
 
 func withOneMember(c *inventory.Cluster) int {
 	if len(c.Hosts) == 1 {
-		return exitFailed
+		return errortext.ExitFailed
 	}
-	return exitOK
+	return errortext.ExitOK
 }
 
 func withoutNodes(c *inventory.Cluster) int {
 	if c.Topology != inventory.Stacked && len(c.APIServers())+len(c.Resources()) == 0 {
-		return exitUsage
+		return errortext.ExitUsage
 	}
-	return exitOK
+	return errortext.ExitOK
 }
 
 // withoutFirstNode: a stacked control plane begins with one node.
 func withoutFirstNode(c *inventory.Cluster) int {
 	if c.Topology == inventory.Stacked && len(c.Hosts) > 1 {
-		return exitUsage
+		return errortext.ExitUsage
 	}
 	return withoutNodes(c)
 }
@@ -61,8 +62,8 @@ func withoutFirstNode(c *inventory.Cluster) int {
 var layoutRows = []layoutRow{
 	{line: "validate"},
 	{line: "trust --yes"},
-	{line: "plan", code: exitDrift},
-	{line: "adopt --yes $ONE", code: exitFailed},
+	{line: "plan", code: errortext.ExitDrift},
+	{line: "adopt --yes $ONE", code: errortext.ExitFailed},
 	{line: "apply --yes"},
 	{line: "status -o wide"},
 	{line: "status -o html $ONE"},
@@ -81,7 +82,7 @@ var layoutRows = []layoutRow{
 	{line: "kubeadm upgrade v1.34.3", refusal: withoutNodes},
 	{line: "kubeadm reset $NODE", refusal: withoutNodes},
 	{line: "certs check $ONE"},
-	{line: "certs csr $ONE", code: exitUsage},
+	{line: "certs csr $ONE", code: errortext.ExitUsage},
 	{line: "certs export --for kube-apiserver exported $ONE"},
 	{line: "certs encrypt-key --recipient $RECIPIENT --ca-identity identity $ONE"},
 	{line: "certs decrypt-key --ca-identity identity $ONE"},
@@ -92,7 +93,7 @@ var layoutRows = []layoutRow{
 	{line: "backup list $ONE"},
 	{line: "backup verify $CLUSTER.db $ONE"},
 	{line: "backup diff $CLUSTER.db $CLUSTER.db $ONE"},
-	{line: "backup history /kept/a $ONE", code: exitUsage},
+	{line: "backup history /kept/a $ONE", code: errortext.ExitUsage},
 	{line: "restore $CLUSTER.db --prefix /kept/ --yes $ONE"},
 	{line: "restore $CLUSTER.db --yes-lose-writes $CLUSTER $ONE"},
 	{line: "recover --yes-lose-writes $CLUSTER $ONE", refusal: withOneMember, lost: func(all []inventory.Host) []inventory.Host { return all[:len(all)-1] }},
@@ -105,7 +106,7 @@ var layoutRows = []layoutRow{
 var withoutLayout = []string{"init", "demo", "practice", "man", "version"}
 
 func TestEveryCommandHasALayoutRow(t *testing.T) {
-	root := newRootCommand(&app{out: io.Discard, err: io.Discard})
+	root := newRoot()
 	covered := map[*cobra.Command]bool{}
 	for _, row := range layoutRows {
 		c, _, _ := root.Find(strings.Fields(row.line))
@@ -132,7 +133,7 @@ kubernetes: {apiservers: [10.240.0.20, 10.240.0.21]}
 // layouts returns the inventories of the examples by name, and the usual external one.
 func layouts(t *testing.T) map[string]string {
 	all := map[string]string{"apiserver-apart": apiServerApart}
-	files, _ := filepath.Glob("../../examples/*.yaml")
+	files, _ := filepath.Glob("../../../examples/*.yaml")
 	if len(files) == 0 {
 		t.Fatal("no examples were found")
 	}
@@ -140,7 +141,7 @@ func layouts(t *testing.T) map[string]string {
 		all[strings.TrimSuffix(filepath.Base(file), ".yaml")] = contentOf(t, file)
 	}
 	// The other walk-through has the layout of stacked.yaml.
-	all["kubernetes-external"] = manual.Read(t, "../../examples/kubernetes-external/README.md").File("yaml", "cluster:")
+	all["kubernetes-external"] = manual.Read(t, "../../../examples/kubernetes-external/README.md").File("yaml", "cluster:")
 	return all
 }
 
@@ -183,7 +184,7 @@ func simulateLayout(t *testing.T, text string) *simulatedLayout {
 	s.recipient = identity.Recipient().String()
 	s.write("identity", identity.String())
 	s.write("kubeadm.yaml", "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\ncontrolPlaneEndpoint: 127.0.0.1:6443\n")
-	s.clusters, _, err = inventory.LoadAll(filepath.Join(s.home, defaultInventory), strings.NewReader(text))
+	s.clusters, _, err = inventory.LoadAll(filepath.Join(s.home, inventories.DefaultFile), strings.NewReader(text))
 	s.check(err)
 	s.simulateMachines()
 	var documents []string
@@ -192,7 +193,7 @@ func simulateLayout(t *testing.T, text string) *simulatedLayout {
 		s.check(err)
 		documents = append(documents, string(document))
 	}
-	s.write(defaultInventory, strings.Join(documents, "---\n"))
+	s.write(inventories.DefaultFile, strings.Join(documents, "---\n"))
 	return s
 }
 

@@ -1,4 +1,4 @@
-package main
+package test
 
 import (
 	"encoding/json"
@@ -23,9 +23,9 @@ type schemaNode struct {
 
 // TestInventoryManPage compares the page with the schema of the inventory.
 func TestInventoryManPage(t *testing.T) {
-	const file = "manpages/muster.yaml.5"
+	const file = "../internal/rootcmd/manpages/muster.yaml.5"
 	var root schemaNode
-	if text, err := os.ReadFile("../../examples/inventory.schema.json"); err != nil || json.Unmarshal(text, &root) != nil {
+	if text, err := os.ReadFile("../../../examples/inventory.schema.json"); err != nil || json.Unmarshal(text, &root) != nil {
 		t.Fatal("the schema cannot be read: ", err)
 	}
 	var page strings.Builder

@@ -1,4 +1,4 @@
-package main
+package test
 
 import (
 	"bytes"
@@ -10,10 +10,15 @@ import (
 	"testing"
 	"time"
 
+	"muster/cmd/muster/internal/rootcmd"
+	"muster/cmd/muster/internal/ui/errortext"
 	"muster/pki"
 	"muster/provision"
 	"muster/provision/inventory"
 )
+
+// monitoringClient is the name of the certificate that Prometheus uses.
+const monitoringClient = "prometheus"
 
 // monitoredEtcd returns an inventory with its certificates. The test program stands for a server that is not musterd.
 func monitoredEtcd(t *testing.T) (file string, cluster *inventory.Cluster, store *pki.Store) {
@@ -39,8 +44,8 @@ func monitoredEtcd(t *testing.T) (file string, cluster *inventory.Cluster, store
 func runMonitoring(t *testing.T, want int, args ...string) string {
 	t.Helper()
 	var out bytes.Buffer
-	if code := run(t.Context(), append([]string{"monitoring"}, args...),
-		streams{in: strings.NewReader(""), out: &out, err: &out}); code != want {
+	if code := rootcmd.Run(t.Context(), append([]string{"monitoring"}, args...),
+		strings.NewReader(""), &out, &out); code != want {
 		t.Fatalf("exit code %d, want %d:\n%s", code, want, &out)
 	}
 	return out.String()
@@ -60,9 +65,9 @@ func TestPrometheusGetsNoKeyOfAnEtcd(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	mustContain(t, runMonitoring(t, exitOK, dir, "-f", file), "set server.metricsAddress", "no key or value", "its job has changed")
-	mustContain(t, runMonitoring(t, exitOK, dir, "-f", file, "--yes"), "controller-0: 192.0.2.10", "controller-1: 0.0.0.0")
-	runMonitoring(t, exitOK, dir, "-f", file)
+	mustContain(t, runMonitoring(t, errortext.ExitOK, dir, "-f", file), "set server.metricsAddress", "no key or value", "its job has changed")
+	mustContain(t, runMonitoring(t, errortext.ExitOK, dir, "-f", file, "--yes"), "controller-0: 192.0.2.10", "controller-1: 0.0.0.0")
+	runMonitoring(t, errortext.ExitOK, dir, "-f", file)
 	if keys, _ := fs.Glob(os.DirFS(dir), "*/*"); len(keys) > 0 {
 		t.Errorf("Prometheus gets %q", keys)
 	}

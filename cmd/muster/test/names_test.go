@@ -1,4 +1,4 @@
-package main
+package test
 
 import (
 	"encoding/json"
@@ -11,6 +11,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"muster/cmd/muster/internal/ui/errortext"
 	"muster/provision"
 	"muster/provision/inventory"
 	"muster/provision/simulated"
@@ -74,7 +75,7 @@ func (s *unnamedSite) run(code int, command string, args ...string) string {
 	return string(out)
 }
 
-func (s *unnamedSite) apply() { s.run(exitOK, "apply --yes", "--binary-dir", s.programs) }
+func (s *unnamedSite) apply() { s.run(errortext.ExitOK, "apply --yes", "--binary-dir", s.programs) }
 
 // expect checks that machine N is controller-N for status and exec, and that clients can write. Machine 0 may be lost.
 func (s *unnamedSite) expect(code int) (status provision.Status) {
@@ -91,7 +92,7 @@ func (s *unnamedSite) expect(code int) (status provision.Status) {
 		if i == 0 {
 			continue
 		}
-		if got := s.run(exitOK, "exec --raw", name, "--", "cat", "/etc/machine"); got != fmt.Sprintln(i) {
+		if got := s.run(errortext.ExitOK, "exec --raw", name, "--", "cat", "/etc/machine"); got != fmt.Sprintln(i) {
 			s.t.Errorf("machines %v: exec %s runs on machine %s", s.listed, name, got)
 		}
 	}
@@ -106,43 +107,43 @@ func TestHostsKeepTheirNames(t *testing.T) {
 			s := newUnnamedSite(t, noLedger)
 			s.list(0, 1, 2, 3)
 			for i, h := range s.all.Hosts {
-				s.run(exitOK, "exec", h.Address, "--", fmt.Sprintf("echo %d >/etc/machine", i))
+				s.run(errortext.ExitOK, "exec", h.Address, "--", fmt.Sprintf("echo %d >/etc/machine", i))
 			}
 			s.list(0, 1, 2)
 			s.apply()
 
 			s.check(s.machines.Hosts[0].Close())
 			s.machines.Hosts[0] = nil
-			s.expect(exitFailed)
+			s.expect(errortext.ExitFailed)
 
 			s.list(1, 2)
-			s.expect(exitFailed) // the lost member is still one
-			s.run(exitUsage, "exec", "controller-0", "--", "true")
-			s.run(exitFailed, "certs renew")
-			s.run(exitOK, "certs renew --allow-problems")
+			s.expect(errortext.ExitFailed) // the lost member is still one
+			s.run(errortext.ExitUsage, "exec", "controller-0", "--", "true")
+			s.run(errortext.ExitFailed, "certs renew")
+			s.run(errortext.ExitOK, "certs renew --allow-problems")
 			s.apply()
-			s.expect(exitOK)
-			s.run(exitOK, "certs renew --quiet")
+			s.expect(errortext.ExitOK)
+			s.run(errortext.ExitOK, "certs renew --quiet")
 
 			s.list(1, 2, 3)
-			if spare := s.expect(exitFailed).Members[2]; spare.Health != "empty" {
+			if spare := s.expect(errortext.ExitFailed).Members[2]; spare.Health != "empty" {
 				t.Errorf("the new host is %s", spare.Health)
 			}
 			s.apply()
-			s.expect(exitOK)
-			s.run(exitOK, "certs renew --quiet")
+			s.expect(errortext.ExitOK)
+			s.run(errortext.ExitOK, "certs renew --quiet")
 
 			s.list(3, 2, 1)
-			s.run(exitOK, "plan", "--binary-dir", s.programs)
-			s.run(exitOK, "remove --yes", s.all.Hosts[2].Address)
+			s.run(errortext.ExitOK, "plan", "--binary-dir", s.programs)
+			s.run(errortext.ExitOK, "remove --yes", s.all.Hosts[2].Address)
 			s.list(3, 1)
-			s.expect(exitOK)
+			s.expect(errortext.ExitOK)
 
 			// Only the hosts know the names now.
 			s.noLedger = true
 			s.check(os.RemoveAll(filepath.Join(filepath.Dir(s.machines.Inventory), s.all.Name+"-pki")))
-			s.run(exitOK, "certs recover")
-			s.expect(exitOK)
+			s.run(errortext.ExitOK, "certs recover")
+			s.expect(errortext.ExitOK)
 		})
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package test
 
 import (
 	"os"
@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"muster/cmd/muster/internal/inventories"
 	"muster/kvserver/report"
 	"muster/provision"
 	"muster/provision/test/support/installers"
@@ -53,7 +54,8 @@ func (w *workstation) questionScreens(t *testing.T, dir string, screen func(name
 	asks("recover", "", installing("recover")...)
 	asks("exec-restart", "", "exec", "--", "systemctl", "restart", "musterd")
 	run("is verified", installing("apply")...)
-	piped, _ := w.command("plan", "-f", filepath.Join(dir, defaultInventory), "--binary-dir", w.stamped(t, "+next")).Output() // exits with 2
+	piped, _ := w.command("plan", "-f", filepath.Join(dir, inventories.DefaultFile), "--binary-dir",
+		w.stamped(t, "+next")).Output() // exits with 2
 	mustContain(t, string(piped), "\nserver: musterd "+report.Release()+" -> ")
 	run("verified", "backup", "before.db")
 	run("OK", "ctl", "--", "put", "later", "write")
@@ -87,7 +89,7 @@ func (w *workstation) questionScreens(t *testing.T, dir string, screen func(name
 
 // unknownKeyScreen adds the last host, whose key it takes out of the inventory.
 func (w *workstation) unknownKeyScreen(t *testing.T, dir string, screen func(name, from string, args ...string) string) {
-	file := filepath.Join(dir, defaultInventory)
+	file := filepath.Join(dir, inventories.DefaultFile)
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)

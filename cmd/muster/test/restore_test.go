@@ -1,4 +1,4 @@
-package main
+package test
 
 import (
 	"bytes"
@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"muster/cmd/muster/internal/ui/view"
 )
 
 // run runs a command and returns its output.
@@ -37,7 +39,7 @@ func (w *workstation) killedRestoring(t *testing.T) {
 		_, at, killed := w.killRun(t, random.IntN(total), time.Duration(random.Int64N(int64(momentAfter))), restore...)
 		t.Logf("%2d killed=%t after %s", i, killed, at)
 		out := strings.Split(strings.TrimSpace(w.run(t, restore...)), "\n")
-		var result applyResult
+		var result view.Result
 		if err := json.Unmarshal([]byte(out[len(out)-1]), &result); err != nil || result.Kind != "result" || !result.Status.Healthy {
 			t.Fatalf("the restore after a killed one ended with %s: %v", out[len(out)-1], err)
 		}

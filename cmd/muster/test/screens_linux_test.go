@@ -1,4 +1,4 @@
-package main
+package test
 
 import (
 	"fmt"
@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"muster/cmd/muster/internal/inventories"
 	"muster/kvserver/report"
 	"muster/kvserver/test/support/manual"
 )
@@ -28,7 +29,7 @@ func TestScreens(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := filepath.Dir(file)
-	if err := os.WriteFile(filepath.Join(dir, defaultInventory), inventory, 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, inventories.DefaultFile), inventory, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	screen := func(name, from string, args ...string) string {

@@ -1,4 +1,5 @@
-package main
+// Package test runs muster as an operator does: in scripts, on a terminal and against simulated hosts.
+package test
 
 import (
 	"context"
@@ -18,6 +19,9 @@ import (
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"muster/cmd/muster/internal/rootcmd"
+	"muster/cmd/muster/internal/ui/errortext"
 )
 
 func TestMain(m *testing.M) {
@@ -25,7 +29,7 @@ func TestMain(m *testing.M) {
 	if err := flag.Set("test.parallel", strconv.Itoa(3*runtime.GOMAXPROCS(0))); err != nil {
 		panic(err)
 	}
-	testscript.Main(m, map[string]func(){"muster": main})
+	testscript.Main(m, map[string]func(){"muster": func() { os.Exit(rootcmd.Main()) }})
 }
 
 // TestScripts runs the command line as an operator would, errors and exit
@@ -43,7 +47,7 @@ func TestScripts(t *testing.T) {
 // withCheckout sets CHECKOUT, from which muster builds the programs, and the caches
 // of Go.
 func withCheckout(env *testscript.Env) error {
-	root, err := filepath.Abs("../..")
+	root, err := filepath.Abs("../../..")
 	if err != nil {
 		return err
 	}
@@ -123,11 +127,11 @@ func exits(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(ts.Exec("sh", append([]string{"-c", `code=$1; shift; "$@"; test $? -eq $code`, "exits"}, args...)...))
 }
 
-// TestRunIsSelfContained checks that run touches neither os.Args nor the
+// TestRunIsSelfContained checks that Run touches neither os.Args nor the
 // process's streams, so that other programs and tests can call it.
 func TestRunIsSelfContained(t *testing.T) {
 	var out, errs collected
-	if code := run(context.Background(), []string{"version"}, streams{in: nil, out: &out, err: &errs}); code != exitOK {
+	if code := rootcmd.Run(context.Background(), []string{"version"}, nil, &out, &errs); code != errortext.ExitOK {
 		t.Errorf("exit code %d, %s", code, errs)
 	}
 	if len(out) == 0 || len(errs) > 0 {

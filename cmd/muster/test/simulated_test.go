@@ -1,4 +1,4 @@
-package main
+package test
 
 import (
 	"bytes"
@@ -20,6 +20,9 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"muster/cmd/muster/internal/rootcmd"
+	"muster/cmd/muster/internal/ui/errortext"
+	"muster/cmd/muster/internal/ui/view"
 	"muster/kvserver/test/support/randomtest"
 	"muster/provision"
 	"muster/provision/simulated"
@@ -94,7 +97,7 @@ func (w *workstation) demoOnce(t *testing.T) {
 	mustPrepare(t, realClient)
 	w.programs = filepath.Dir(mustPrepare(t, realServer))
 	var out, errs bytes.Buffer
-	if code := run(t.Context(), []string{"demo", "--once", "--binary-dir", w.programs}, streams{out: &out, err: &errs}); code != exitOK {
+	if code := rootcmd.Run(t.Context(), []string{"demo", "--once", "--binary-dir", w.programs}, nil, &out, &errs); code != errortext.ExitOK {
 		t.Fatalf("exit code %d\n%s%s", code, &out, &errs)
 	}
 	story := out.String()
@@ -157,7 +160,7 @@ func (w *workstation) demoInterrupted(t *testing.T) {
 	out := newWaitingWriter("Ctrl-C stops")
 	ended := make(chan int, 1)
 	go func() {
-		ended <- run(ctx, []string{"demo", "--hosts", "1", "--binary-dir", w.programs}, streams{out: out, err: out})
+		ended <- rootcmd.Run(ctx, []string{"demo", "--hosts", "1", "--binary-dir", w.programs}, nil, out, out)
 	}()
 	out.wait(t)
 	file := regexp.MustCompile(`-f (\S+/inventory\.yaml)`).FindStringSubmatch(out.String())[1]
@@ -165,7 +168,7 @@ func (w *workstation) demoInterrupted(t *testing.T) {
 		t.Errorf("muster status beside the demo: %v\n%s", err, text)
 	}
 	interrupt()
-	if code := <-ended; code != exitOK {
+	if code := <-ended; code != errortext.ExitOK {
 		t.Errorf("exit code %d\n%s", code, out)
 	}
 	if _, err := os.Stat(filepath.Dir(file)); !errors.Is(err, os.ErrNotExist) {
@@ -203,7 +206,7 @@ func (w *workstation) practiceProcess(t *testing.T) {
 }
 
 // mustApply runs apply and returns the result.
-func (w *workstation) mustApply(t *testing.T, file string) applyResult {
+func (w *workstation) mustApply(t *testing.T, file string) view.Result {
 	t.Helper()
 	cmd := w.command("apply", "--yes", "-f", file, "--binary-dir", w.programs, "-o", "json")
 	var out, errs bytes.Buffer
@@ -212,7 +215,7 @@ func (w *workstation) mustApply(t *testing.T, file string) applyResult {
 		t.Fatalf("apply: %v\n%s%s", err, &out, &errs)
 	}
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
-	var result applyResult
+	var result view.Result
 	if err := json.Unmarshal([]byte(lines[len(lines)-1]), &result); err != nil || result.Kind != "result" {
 		t.Fatalf("the last line of apply is %q: %v", lines[len(lines)-1], err)
 	}

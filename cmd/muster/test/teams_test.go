@@ -1,4 +1,4 @@
-package main
+package test
 
 import (
 	"crypto/ed25519"
@@ -165,7 +165,7 @@ func newTeam(t *testing.T, inventoryText string) *team {
 
 func TestTeamsPage(t *testing.T) {
 	t.Parallel()
-	page := manual.Read(t, "../../docs/security.md")
+	page := manual.Read(t, "../../../docs/security.md")
 	w := newTeam(t, page.File("yaml", ""))
 	// make test-manual moves the cluster, on real hosts.
 	sessions := slices.DeleteFunc(page.Blocks,
@@ -214,7 +214,7 @@ func (w *team) loseEverything() {
 	var written pb.RangeResponse
 	decode("muster ctl -- get greeting -w json", &written)
 	wait.Eventually(w.t, "the continuous backup has the key", func() bool {
-		var list backupList
+		var list struct{ Continuous []archive.Span }
 		decode("muster backup list -o json", &list)
 		return slices.ContainsFunc(list.Continuous, func(s archive.Span) bool { return s.Revision >= written.Kvs[0].ModRevision })
 	})

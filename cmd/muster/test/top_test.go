@@ -1,4 +1,4 @@
-package main
+package test
 
 import (
 	"bytes"
@@ -23,6 +23,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"muster/cmd/muster/internal/rootcmd"
+	"muster/cmd/muster/internal/ui/errortext"
 	"muster/kvserver/test/support/processes"
 	"muster/kvserver/test/support/wait"
 	"muster/provision"
@@ -73,7 +75,7 @@ func saveSnapshot(t *testing.T, client *clientv3.Client) string {
 func runTop(t *testing.T, code int, args ...string) string {
 	t.Helper()
 	var out collected
-	if got := run(t.Context(), append([]string{"top", "--interval", "200ms"}, args...), streams{out: &out, err: &out}); got != code {
+	if got := rootcmd.Run(t.Context(), append([]string{"top", "--interval", "200ms"}, args...), nil, &out, &out); got != code {
 		t.Fatalf("top %q: exit code %d, want %d\n%s", args, got, code, out)
 	}
 	return string(out)
@@ -81,7 +83,7 @@ func runTop(t *testing.T, code int, args ...string) string {
 
 func topReport(t *testing.T, args ...string) (u provision.Usage) {
 	t.Helper()
-	if err := json.Unmarshal([]byte(runTop(t, exitOK, append(args, "-o", "json")...)), &u); err != nil {
+	if err := json.Unmarshal([]byte(runTop(t, errortext.ExitOK, append(args, "-o", "json")...)), &u); err != nil {
 		t.Fatal(err)
 	}
 	return u
@@ -159,9 +161,9 @@ func checkKnownContent(t *testing.T, want map[string][4]int64, args ...string) p
 	if u.LargestConsumer.Name != "configmaps in shop" || u.LargestKeys[0].Key != largeKey || u.RewrittenKeys[0].Key != leaseKey || u.RewrittenKeys[0].Version != 23 {
 		t.Errorf("top %q: %+v, %+v, %+v", args, u.LargestConsumer, u.LargestKeys, u.RewrittenKeys)
 	}
-	text := runTop(t, exitOK, args...)
+	text := runTop(t, errortext.ExitOK, args...)
 	mustContain(t, text, `  /app/\x1b[31m<b>\n\xff`+"\n", "█")
-	if all := text + runTop(t, exitOK, append(args, "--json")...); strings.Contains(all, "SECRET") || strings.Contains(all, "\x1b") {
+	if all := text + runTop(t, errortext.ExitOK, append(args, "--json")...); strings.Contains(all, "SECRET") || strings.Contains(all, "\x1b") {
 		t.Errorf("a value or an escape sequence is printed:\n%q", all)
 	}
 	return u
@@ -186,8 +188,10 @@ func TestTop(t *testing.T) {
 			if saved := checkKnownContent(t, want, file); saved.Revision != u.Revision || saved.WritesPerSecond != nil || saved.Quota != nil {
 				t.Errorf("the snapshot: %+v", saved)
 			}
-			mustContain(t, runTop(t, exitOK, file), "note: this backup cannot tell writes per second", "note: a backup cannot tell the share of the quota")
-			mustContain(t, runTop(t, exitOK, file, "--prefix", "/registry/pods/", "--limit", "1"), "below /registry/pods/: 30 keys", "\n(1 more) ")
+			mustContain(t, runTop(t, errortext.ExitOK, file), "note: this backup cannot tell writes per second",
+				"note: a backup cannot tell the share of the quota")
+			mustContain(t, runTop(t, errortext.ExitOK, file, "--prefix", "/registry/pods/", "--limit", "1"), "below /registry/pods/: 30 keys",
+				"\n(1 more) ")
 			topCountsWrites(t, client, url)
 			topWithoutSpace(t, client, url)
 			topWithAuth(t, client, url)
@@ -229,7 +233,7 @@ func topWithoutSpace(t *testing.T, client *clientv3.Client, url string) {
 	if u := topReport(t, "--endpoints", url); !u.Quota.Alarm || u.LargestConsumer.Name != "events in noisy" {
 		t.Errorf("with a full quota: %+v, %+v", u.Quota, u.LargestConsumer)
 	}
-	mustContain(t, runTop(t, exitOK, "--endpoints", url), "alarm NOSPACE: writes are refused")
+	mustContain(t, runTop(t, errortext.ExitOK, "--endpoints", url), "alarm NOSPACE: writes are refused")
 }
 
 func topWithAuth(t *testing.T, client *clientv3.Client, url string) {
@@ -248,14 +252,15 @@ func topWithAuth(t *testing.T, client *clientv3.Client, url string) {
 	if err := errors.Join(errs...); err != nil {
 		t.Fatal(err)
 	}
-	mustContain(t, runTop(t, exitOK, "--endpoints", url, "--user", "root:password"), "/registry/events/noisy/e")
-	mustContain(t, runTop(t, exitFailed, "--endpoints", url), "user name is empty", "\nhint: authentication is enabled")
-	mustContain(t, runTop(t, exitFailed, "--endpoints", url, "--user", "some:password"), "permission denied", "\nhint: authentication is enabled")
-	mustContain(t, runTop(t, exitFailed, "--endpoints", url, "--user", "root:wrong"), "\nhint: correct the name or the password")
+	mustContain(t, runTop(t, errortext.ExitOK, "--endpoints", url, "--user", "root:password"), "/registry/events/noisy/e")
+	mustContain(t, runTop(t, errortext.ExitFailed, "--endpoints", url), "user name is empty", "\nhint: authentication is enabled")
+	mustContain(t, runTop(t, errortext.ExitFailed, "--endpoints", url, "--user", "some:password"), "permission denied",
+		"\nhint: authentication is enabled")
+	mustContain(t, runTop(t, errortext.ExitFailed, "--endpoints", url, "--user", "root:wrong"), "\nhint: correct the name or the password")
 	if !listsSizes {
 		return
 	}
-	mustContain(t, runTop(t, exitOK, "--endpoints", url, "--user", "all:password"), "/registry/events/noisy/e")
+	mustContain(t, runTop(t, errortext.ExitOK, "--endpoints", url, "--user", "all:password"), "/registry/events/noisy/e")
 	response, err := http.Get(url + "/usage")
 	if err != nil {
 		t.Fatal(err)
@@ -277,7 +282,7 @@ func TestTopOfFilesAndFailures(t *testing.T) {
 	cluster := processes.StartCluster(t, processes.Musterd(t), 2)
 	url := cluster.Members[0].ClientURL
 	client := clientOf(t, url)
-	mustContain(t, runTop(t, exitOK, "--endpoints", url), "0 keys with 0 B")
+	mustContain(t, runTop(t, errortext.ExitOK, "--endpoints", url), "0 keys with 0 B")
 	want := writeKnownContent(t, client)
 	whole, err := os.ReadFile(saveSnapshot(t, client))
 	if err != nil {
@@ -295,7 +300,7 @@ func TestTopOfFilesAndFailures(t *testing.T) {
 	}
 	changed := bytes.Replace(whole, []byte("SECRET"), []byte("secret"), 1)
 	for cause, content := range map[string][]byte{"checksum does not match": changed, "does not end with a checksum": whole[:9999], "damaged": whole[:8*4096], "gzip": []byte("\x1f\x8b"), "checksum": nil} {
-		mustContain(t, runTop(t, exitFailed, file(content)), cause, "\nhint: ")
+		mustContain(t, runTop(t, errortext.ExitFailed, file(content)), cause, "\nhint: ")
 	}
 
 	cluster.Kill(cluster.Members[1])
@@ -305,5 +310,6 @@ func TestTopOfFilesAndFailures(t *testing.T) {
 		}
 		return nil
 	})
-	mustContain(t, runTop(t, exitFailed, "--endpoints", cluster.Members[1].ClientURL), "connection refused", "\nhint: check --endpoints")
+	mustContain(t, runTop(t, errortext.ExitFailed, "--endpoints", cluster.Members[1].ClientURL), "connection refused",
+		"\nhint: check --endpoints")
 }

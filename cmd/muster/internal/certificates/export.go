@@ -83,3 +83,10 @@ func Destination(to, client string, nameless bool) pki.Destination {
 	}
 	return pki.Destination{Dir: dir, Args: append(args, dir)}
 }
+
+// NoteCopy records an export, so that muster can tell when it expires. It only warns of a failure, because the files are written.
+func NoteCopy(ctx context.Context, warnings io.Writer, store *pki.Store, files []pki.File, to pki.Destination) {
+	if err := store.NoteCopy(ctx, files, to); err != nil {
+		fmt.Fprintf(warnings, "warning: muster cannot tell you when these files expire: %v\n", err)
+	}
+}

@@ -1,15 +1,17 @@
-package main
+package cli
 
 import (
 	"time"
 
+	"github.com/spf13/pflag"
 	"github.com/xhit/go-str2duration/v2"
 )
 
 // duration is the value of a flag. Unlike pflag's own, it accepts days and weeks.
 type duration struct{ to *time.Duration }
 
-func newDuration(to *time.Duration, value time.Duration) duration {
+// NewDuration returns the value of a flag that stores a duration in to, with a default.
+func NewDuration(to *time.Duration, value time.Duration) pflag.Value {
 	*to = value
 	return duration{to}
 }

@@ -1,4 +1,4 @@
-package main
+package inventories
 
 import (
 	"bytes"
@@ -38,7 +38,7 @@ func TestStarterKeepsPaths(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		cluster, _, err := inventory.Load(defaultInventory, bytes.NewReader(text))
+		cluster, _, err := inventory.Load(DefaultFile, bytes.NewReader(text))
 		if err != nil || cluster.SSH.IdentityFile != path {
 			t.Errorf("%q is read as %+v, error %v, from\n%s", path, cluster, err, text)
 		}

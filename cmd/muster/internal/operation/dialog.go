@@ -1,142 +1,153 @@
-package main
+package operation
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 
+	"muster/cmd/muster/internal/ui/errortext"
+	"muster/cmd/muster/internal/ui/progress"
+	"muster/cmd/muster/internal/ui/prompt"
 	"muster/cmd/muster/internal/ui/question"
-	"muster/cmd/muster/internal/usage"
+	"muster/cmd/muster/internal/ui/terminal"
 	"muster/provision"
+	"muster/provision/inventory"
 )
-
-// consent is how a script answers a question: with a flag, which may have been given.
-type consent struct {
-	given bool
-	flag  string
-	// instead is a command that does less harm, if there is one.
-	instead string
-}
-
-func (f operationFlags) consent() consent { return consent{given: f.agreed(), flag: "--yes"} }
 
 var errNameNotTyped = errors.New("the name of the cluster was not typed; nothing was changed")
 
-// ask shows a form, and asks unless a flag has answered.
-func (a *app) ask(ctx context.Context, form question.Form, answer consent) (bool, error) {
-	text := form.Text()
-	if !a.brief(a.err) {
-		text = form.Details + text
-	}
-	if a.output != outputJSON || !answer.given && a.canPrompt() {
-		fmt.Fprint(a.err, a.advice.Complete(text))
-	}
-	switch {
-	case answer.given:
-		return true, nil
-	case !a.canPrompt() && answer.instead != "":
-		return false, usage.Error(errNoTerminal, "run "+answer.instead+", which loses less; to go on, run it on a terminal, or pass "+answer.flag)
-	case !a.canPrompt():
-		return false, usage.Error(errNoTerminal, "run it on a terminal, or pass "+answer.flag)
-	case form.Name == "":
-		return a.askYes(ctx, "Continue? [y/N] ")
-	}
-	typed, err := a.readLine(ctx, "Type the name of the cluster to continue: ")
-	return err == nil && typed == form.Name, err
-}
+// Dialog is the reporter of an operation that may ask. A live display would overwrite a question, so
+// a terminal gets plain lines for what is worth reading, until Resume.
+type Dialog struct {
+	io      *terminal.Streams
+	prompt  *prompt.Prompter
+	errors  *errortext.Printer
+	display *progress.Display
+	risks   *Risks
 
-// dialog is the reporter of an operation that may ask. A live display would overwrite a question, so
-// a terminal gets plain lines for what is worth reading, until resume.
-type dialog struct {
-	app   *app
 	hosts []string
-	// plans is set if the operation shows a plan, which has its notes, and then calls resume itself.
-	plans    bool
+	// Plans is set if the operation shows a plan, which has its notes, and then calls Resume itself.
+	Plans    bool
 	declined error
 
 	mu    sync.Mutex
-	plain reporter
-	live  reporter // nil before resume, and during a question
+	plain progress.Reporter
+	live  progress.Reporter // nil before Resume, and during a question
 	// seen has the warnings: hosts are checked before the question, and again after it.
 	seen map[[2]string]bool
 	// held are the notes that a form would repeat.
 	held []provision.Event
 }
 
-func (a *app) newDialog(hosts []string) *dialog {
-	return &dialog{app: a, hosts: hosts, declined: errDeclined, plain: a.lineReporter(a.err), seen: map[[2]string]bool{}}
+// NewDialog returns the reporter for an operation on some hosts that may ask a question.
+func (r *Runner) NewDialog(hosts []string) *Dialog {
+	return &Dialog{
+		io: r.io, prompt: r.prompt, errors: r.errors, display: r.Progress, risks: r.Risks,
+		hosts: hosts, declined: prompt.ErrDeclined, plain: r.Progress.Lines(r.io.Err), seen: map[[2]string]bool{},
+	}
 }
 
 // Report implements engine.Reporter.
-func (d *dialog) Report(e provision.Event) {
-	if e.Kind == provision.EventDone && e.Step == "confirm" && !d.plans {
-		d.resume()
+func (d *Dialog) Report(e provision.Event) {
+	if e.Kind == provision.EventDone && e.Step == "confirm" && !d.Plans {
+		d.Resume()
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	key := [2]string{e.Host, e.Text}
 	switch {
-	case e.Detail && e.Host == "" && d.app.brief(d.app.err): // the result has it, too
+	case e.Detail && e.Host == "" && d.io.Brief(d.io.Err): // the result has it, too
 	case d.live != nil:
 		d.live.Report(e)
-	case !d.app.live(), e.Kind == provision.EventFailed:
+	case !d.io.Live(), e.Kind == provision.EventFailed:
 		d.plain.Report(e)
-	case e.Kind == provision.EventNote && e.Display().Routine && !d.plans && !d.app.wide:
+	case e.Kind == provision.EventNote && e.Display().Routine && !d.Plans && !d.io.Wide:
 		d.held = append(d.held, e)
-	case e.Kind == provision.EventWarning && !d.seen[key], !d.plans && e.Kind != provision.EventStarted && e.Kind != provision.EventWarning:
+	case e.Kind == provision.EventWarning && !d.seen[key], !d.Plans && e.Kind != provision.EventStarted && e.Kind != provision.EventWarning:
 		d.seen[key] = true
 		d.plain.Report(e)
 	}
 }
 
-// resume starts the live display of a terminal.
-func (d *dialog) resume() {
+// Resume starts the live display of a terminal.
+func (d *Dialog) Resume() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.live != nil || !d.app.live() {
+	if d.live != nil || !d.io.Live() {
 		return
 	}
 	for _, e := range d.held {
 		d.plain.Report(e)
 	}
-	d.live, d.held = d.app.newReporter(d.hosts), nil
+	d.live, d.held = d.display.Start(d.hosts), nil
 }
 
-func (d *dialog) stop(ok bool) {
+// Stop ends the live display, if there is one. ok marks its hosts as done.
+func (d *Dialog) Stop(ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.live != nil {
-		d.live.stop(ok)
+		d.live.Stop(ok)
 	}
 	d.live, d.held = nil, nil
 }
 
-// ask also works in the middle of an operation, as when recover finds other data after the stop.
-func (d *dialog) ask(ctx context.Context, form question.Form, answer consent) (bool, error) {
+// Ask also works in the middle of an operation, as when recover finds other data after the stop.
+func (d *Dialog) Ask(ctx context.Context, form question.Form, answer prompt.Consent) (bool, error) {
 	wasLive := d.isLive()
-	d.stop(false)
-	if d.declined = errDeclined; form.Name != "" {
+	d.Stop(false)
+	if d.declined = prompt.ErrDeclined; form.Name != "" {
 		d.declined = errNameNotTyped
 	}
-	agreed, err := d.app.ask(ctx, form, answer)
+	agreed, err := d.prompt.Ask(ctx, form, answer)
 	if agreed && wasLive {
-		d.resume()
+		d.Resume()
 	}
 	return agreed, err
 }
 
-func (d *dialog) isLive() bool {
+func (d *Dialog) isLive() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.live != nil
 }
 
-// end stops the display, and returns the error of the operation as the command reports it.
-func (d *dialog) end(err error) error {
-	d.stop(err == nil)
+// End stops the display, and returns the error of the operation as the command reports it.
+func (d *Dialog) End(err error) error {
+	d.Stop(err == nil)
 	if errors.Is(err, provision.ErrDeclined) {
 		return d.declined
 	}
-	return d.app.explain(err)
+	return d.errors.Explain(err)
+}
+
+// AskWithRisks asks the question of a command, below the list of its risks.
+func (d *Dialog) AskWithRisks(ctx context.Context, f Flags, cluster string, form question.Form, answer prompt.Consent) (bool, error) {
+	open := d.risks.open(cluster)
+	if len(open) == 0 || answer.Given && d.risks.acceptByFlags(f, open) {
+		return d.Ask(ctx, form, answer)
+	}
+	if form = form.With(open); d.prompt.CanPrompt() {
+		return d.risks.askAbout(ctx, d.Ask, form, open)
+	}
+	return false, d.risks.refuse(form, open, answer.Flag)
+}
+
+// AskCopy asks what a restore on other hosts is. Any other answer ends the command.
+func (d *Dialog) AskCopy(ctx context.Context, cluster *inventory.Cluster, cause string) (isCopy bool, _ error) {
+	open := d.risks.open(cluster.Name)
+	fmt.Fprint(d.io.Err, d.io.Advice.Complete(question.CopyOrReplacement(cluster, cause).With(open).Text()))
+	typed, err := d.prompt.ReadLine(ctx, "Copy, or replacement? For a copy, type copy. Type the name of the cluster to replace it: ")
+	switch {
+	case err != nil:
+		return false, err
+	case strings.EqualFold(typed, "copy"):
+		return true, nil
+	case typed == cluster.Name, strings.EqualFold(typed, "replacement"):
+		d.risks.answer(open)
+		return false, nil
+	}
+	return false, provision.ErrDeclined
 }

@@ -1,4 +1,4 @@
-package main
+package operation
 
 import (
 	"fmt"
@@ -13,38 +13,42 @@ import (
 	"muster/provision/inventory"
 )
 
+// The names of the flags that accept a harm.
 const (
-	outageFlag = "yes-outage"
-	loseFlag   = "yes-lose-writes"
-	riskFlag   = "accept-risk"
+	OutageFlag = "yes-outage"
+	LoseFlag   = "yes-lose-writes"
+	RiskFlag   = "accept-risk"
 )
 
-// harmFlags accept harms; --yes accepts none. outage and lose have the names of the clusters to which a command may do
-// the harm that it is for. risks have the codes of all others.
-type harmFlags struct{ outage, lose, risks []string }
+// HarmFlags accept harms; --yes accepts none. Outage and Lose have the names of the clusters to which a command may do
+// the harm that it is for. Risks have the codes of all others.
+type HarmFlags struct{ Outage, Lose, Risks []string }
 
-func (h *harmFlags) addOutage(set *pflag.FlagSet, what string) {
-	set.StringSliceVar(&h.outage, outageFlag, nil, "accept for this `cluster` "+what)
+// AddOutage defines --yes-outage; what ends its help text.
+func (h *HarmFlags) AddOutage(set *pflag.FlagSet, what string) {
+	set.StringSliceVar(&h.Outage, OutageFlag, nil, "accept for this `cluster` "+what)
 }
 
-func (h *harmFlags) addLose(set *pflag.FlagSet, what string) {
-	set.StringSliceVar(&h.lose, loseFlag, nil, "accept for this `cluster` "+what)
+// AddLose defines --yes-lose-writes; what ends its help text.
+func (h *HarmFlags) AddLose(set *pflag.FlagSet, what string) {
+	set.StringSliceVar(&h.Lose, LoseFlag, nil, "accept for this `cluster` "+what)
 }
 
-func (h *harmFlags) addRisks(set *pflag.FlagSet) {
-	set.StringSliceVar(&h.risks, riskFlag, nil,
+// AddRisks defines --accept-risk.
+func (h *HarmFlags) AddRisks(set *pflag.FlagSet) {
+	set.StringSliceVar(&h.Risks, RiskFlag, nil,
 		"accept the risks with these `codes`, which the refusal names; a code that the run does not have is an error")
 }
 
-// nothingMore is the usage of a flag for a harm that the command does not have.
-const nothingMore = "the confirmation, and no risk"
+// NothingMore is the usage of a flag for a harm that the command does not have.
+const NothingMore = "the confirmation, and no risk"
 
-func (h harmFlags) given() bool { return len(h.outage)+len(h.lose)+len(h.risks) > 0 }
+func (h HarmFlags) given() bool { return len(h.Outage)+len(h.Lose)+len(h.Risks) > 0 }
 
-// checkNames keeps a command line that was written for one cluster from running on another.
-func (h harmFlags) checkNames(clusters ...*inventory.Cluster) error {
+// CheckNames keeps a command line that was written for one cluster from running on another.
+func (h HarmFlags) CheckNames(clusters ...*inventory.Cluster) error {
 	names := inventories.Names(clusters)
-	for flag, given := range map[string][]string{outageFlag: h.outage, loseFlag: h.lose} {
+	for flag, given := range map[string][]string{OutageFlag: h.Outage, LoseFlag: h.Lose} {
 		for _, name := range given {
 			if !slices.Contains(names, name) {
 				cause := fmt.Errorf("--%s names cluster %q, but the inventory has cluster %q", flag, name, strings.Join(names, ", "))
@@ -55,17 +59,17 @@ func (h harmFlags) checkNames(clusters ...*inventory.Cluster) error {
 	return nil
 }
 
-// agreed reports whether the command line answers the ordinary questions. A flag that accepts a harm does.
-func (f operationFlags) agreed() bool { return f.yes || f.given() }
+// Agreed reports whether the command line answers the ordinary questions. A flag that accepts a harm does.
+func (f Flags) Agreed() bool { return f.Yes || f.given() }
 
-func (f operationFlags) accepts(h provision.Harm) bool {
+func (f Flags) accepts(h provision.Harm) bool {
 	switch flag, value, _ := strings.Cut(strings.TrimPrefix(h.Flag, "--"), " "); flag {
-	case outageFlag:
-		return slices.Contains(f.outage, value)
-	case loseFlag:
-		return slices.Contains(f.lose, value)
-	case riskFlag:
-		return slices.Contains(f.risks, value)
+	case OutageFlag:
+		return slices.Contains(f.Outage, value)
+	case LoseFlag:
+		return slices.Contains(f.Lose, value)
+	case RiskFlag:
+		return slices.Contains(f.Risks, value)
 	}
-	return f.agreed()
+	return f.Agreed()
 }

@@ -1,8 +1,7 @@
-package main
+package operation
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"muster/provision"
@@ -11,12 +10,12 @@ import (
 	"muster/provision/plan"
 )
 
-// notInstalled returns an error if no host of the cluster has the server. It explains
+// NotInstalled returns an error if no host of the cluster has the server. It explains
 // timeouts and empty logs.
-func (a *app) notInstalled(ctx context.Context, cluster *inventory.Cluster) error {
-	p, err := provision.Plan(ctx, cluster, a.options(ctx, operationFlags{}, nil))
+func (r *Runner) NotInstalled(ctx context.Context, cluster *inventory.Cluster) error {
+	p, err := provision.Plan(ctx, cluster, r.Options(ctx, Flags{}, nil))
 	if err != nil {
-		a.log.Debug("cannot determine whether the server is installed", "error", err)
+		r.Log.Debug("cannot determine whether the server is installed", "error", err)
 		return nil
 	}
 	missing := map[string]bool{}
@@ -29,25 +28,12 @@ func (a *app) notInstalled(ctx context.Context, cluster *inventory.Cluster) erro
 		return nil
 	}
 	if cluster.Backup != nil && cluster.Backup.To != "" { // a plan only warns of a backup that it cannot read
-		return errNotInstalled(cluster, "run muster status, which looks for a backup")
+		return NotInstalledError(cluster, "run muster status, which looks for a backup")
 	}
-	return errNotInstalled(cluster, "run muster apply")
+	return NotInstalledError(cluster, "run muster apply")
 }
 
-// notInstalledIn returns an error if the findings say that no host has the server.
-func notInstalledIn(cluster *inventory.Cluster, findings []provision.Finding) error {
-	for _, f := range findings {
-		switch {
-		case f.Code != "not-installed":
-		case f.Command == adoptName, f.Needs != "":
-			return hint.Add(errors.New(f.What), f.Remedy)
-		default:
-			return errNotInstalled(cluster, "run muster apply")
-		}
-	}
-	return nil
-}
-
-func errNotInstalled(cluster *inventory.Cluster, fix string) error {
+// NotInstalledError says that no host of a cluster has the server, with a fix as its hint.
+func NotInstalledError(cluster *inventory.Cluster, fix string) error {
 	return hint.Add(fmt.Errorf("nothing is installed on the hosts of cluster %s", cluster.Name), fix)
 }

@@ -1,21 +1,26 @@
-package main
+package operation
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
 
+	"muster/cmd/muster/internal/ui/output"
+	"muster/cmd/muster/internal/ui/prompt"
 	"muster/cmd/muster/internal/ui/question"
+	"muster/cmd/muster/internal/ui/terminal"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/plan"
 )
 
-// risks are those of one command line, so that it shows them in one list, and asks once.
-type risks struct {
+// Risks are those of one command line, so that it shows them in one list, and asks once.
+type Risks struct {
+	io     *terminal.Streams
+	prompt *prompt.Prompter
+
 	mu sync.Mutex
 	// known are the latest ones of each cluster.
 	known map[string][]provision.Harm
@@ -25,7 +30,7 @@ type risks struct {
 }
 
 // review returns provision.Options.Review.
-func (r *risks) review(f operationFlags) func(provision.Harms) error {
+func (r *Risks) review(f Flags) func(provision.Harms) error {
 	return func(all provision.Harms) error {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -41,31 +46,31 @@ func (r *risks) review(f operationFlags) func(provision.Harms) error {
 			if codes := codesOf(question.Risks(all.Known)); len(codes) > 0 {
 				fix += "; this run has " + strings.Join(codes, ", ")
 			}
-			return usage.Error(fmt.Errorf("--%s names %s, which this run does not have", riskFlag, needless), fix)
+			return usage.Error(fmt.Errorf("--%s names %s, which this run does not have", RiskFlag, needless), fix)
 		}
 		return nil
 	}
 }
 
 // needless returns the codes of --accept-risk that the command has not found.
-func (r *risks) needless(f operationFlags, possible []string) string {
+func (r *Risks) needless(f Flags, possible []string) string {
 	isNeeded := func(code string) bool { return slices.Contains(r.found, code) || slices.Contains(possible, code) }
-	return strings.Join(slices.DeleteFunc(slices.Clone(f.risks), isNeeded), ", ")
+	return strings.Join(slices.DeleteFunc(slices.Clone(f.Risks), isNeeded), ", ")
 }
 
-// checkAtEnd is for a command that finds its risks on its way.
-func (r *risks) checkAtEnd(f operationFlags) error {
+// CheckAtEnd is for a command that finds its risks on its way.
+func (r *Risks) CheckAtEnd(f Flags) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if needless := r.needless(f, nil); needless != "" {
-		cause := fmt.Errorf("the command has succeeded, but --%s names %s, which it did not have", riskFlag, needless)
+		cause := fmt.Errorf("the command has succeeded, but --%s names %s, which it did not have", RiskFlag, needless)
 		return usage.Error(cause, "do not repeat it; remove the code from your script, so that it cannot accept a later risk unseen")
 	}
 	return nil
 }
 
 // open returns the risks of a cluster that no person has accepted yet.
-func (r *risks) open(cluster string, more ...provision.Harm) (open []provision.Harm) {
+func (r *Risks) open(cluster string, more ...provision.Harm) (open []provision.Harm) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, h := range slices.Concat(r.known[cluster], more) {
@@ -79,73 +84,60 @@ func (r *risks) open(cluster string, more ...provision.Harm) (open []provision.H
 	return open
 }
 
-func (r *risks) answer(accepted []provision.Harm) {
+func (r *Risks) answer(accepted []provision.Harm) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.answered = append(r.answered, accepted...)
 }
 
-type asker func(context.Context, question.Form, consent) (bool, error)
+type asker func(context.Context, question.Form, prompt.Consent) (bool, error)
 
-// accept returns provision.Options.Accept. Without flags it asks on a terminal, unless ask is nil.
-func (a *app) accept(f operationFlags, ask asker) func(context.Context, provision.Harm) (bool, error) {
+// Accept returns provision.Options.Accept. Without flags it asks on a terminal, unless ask is nil.
+func (r *Risks) Accept(f Flags, ask asker) func(context.Context, provision.Harm) (bool, error) {
 	return func(ctx context.Context, h provision.Harm) (bool, error) {
-		a.question.Lock() // other clusters of a fleet may be asking
-		defer a.question.Unlock()
-		open := a.risks.open(h.Cluster, h)
+		r.prompt.Question.Lock() // other clusters of a fleet may be asking
+		defer r.prompt.Question.Unlock()
+		open := r.open(h.Cluster, h)
 		switch {
-		case a.acceptByFlags(f, open):
+		case r.acceptByFlags(f, open):
 			return true, nil
-		case ask != nil && a.canPrompt():
-			return a.askAbout(ctx, ask, question.Harms(open), open)
-		case len(f.lose) > 0: // it has answered the question of a restore, before a later step has found this risk
-			return false, a.refuse(question.Harms(open), open, "--"+loseFlag+" "+h.Cluster)
+		case ask != nil && r.prompt.CanPrompt():
+			return r.askAbout(ctx, ask, question.Harms(open), open)
+		case len(f.Lose) > 0: // it has answered the question of a restore, before a later step has found this risk
+			return false, r.refuse(question.Harms(open), open, "--"+LoseFlag+" "+h.Cluster)
 		case len(open) == 1:
 			return false, nil // the refusal of the operation says it all
 		}
-		return false, a.refuse(question.Harms(open), open, "")
+		return false, r.refuse(question.Harms(open), open, "")
 	}
-}
-
-// askWithRisks asks the question of a command, below the list of its risks.
-func (d *dialog) askWithRisks(ctx context.Context, f operationFlags, cluster string, form question.Form, answer consent) (bool, error) {
-	a := d.app
-	open := a.risks.open(cluster)
-	if len(open) == 0 || answer.given && a.acceptByFlags(f, open) {
-		return d.ask(ctx, form, answer)
-	}
-	if form = form.With(open); a.canPrompt() {
-		return a.askAbout(ctx, d.ask, form, open)
-	}
-	return false, a.refuse(form, open, answer.flag)
 }
 
 // acceptByFlags reports whether the command line accepts all of some risks, and then prints each once.
-func (a *app) acceptByFlags(f operationFlags, open []provision.Harm) bool {
+func (r *Risks) acceptByFlags(f Flags, open []provision.Harm) bool {
 	if slices.ContainsFunc(open, func(h provision.Harm) bool { return !f.accepts(h) }) {
 		return false
 	}
 	for _, h := range open {
-		if !slices.Contains(a.risks.reported, h) && a.output != outputJSON {
-			a.risks.reported = append(a.risks.reported, h)
-			fmt.Fprintf(&quietWriter{mu: &a.screen, out: a.err}, "accepted: %s\n", h.Cause)
+		if !slices.Contains(r.reported, h) && r.io.Format != output.JSON {
+			r.reported = append(r.reported, h)
+			fmt.Fprintf(r.io.LockedErr(), "accepted: %s\n", h.Cause)
 		}
 	}
 	return true
 }
 
-func (a *app) askAbout(ctx context.Context, ask asker, form question.Form, open []provision.Harm) (bool, error) {
-	agreed, err := ask(ctx, form, consent{})
+func (r *Risks) askAbout(ctx context.Context, ask asker, form question.Form, open []provision.Harm) (bool, error) {
+	agreed, err := ask(ctx, form, prompt.Consent{})
 	if agreed {
-		a.risks.answer(open)
+		r.answer(open)
 	}
 	return agreed, err
 }
 
 // refuse prints a form for a script. flag answers the question of that form, if it has one.
-func (a *app) refuse(form question.Form, open []provision.Harm, flag string) error {
-	if a.output != outputJSON {
-		fmt.Fprint(&quietWriter{mu: &a.screen, out: a.err}, a.advice.Complete(form.Details+form.Text()))
+func (r *Risks) refuse(form question.Form, open []provision.Harm, flag string) error {
+	if r.io.Format != output.JSON {
+		fmt.Fprint(r.io.LockedErr(), r.io.Advice.Complete(form.Details+form.Text()))
 	}
 	return &risksError{risks: question.Risks(open), flag: flag}
 }
@@ -184,26 +176,21 @@ func (e *risksError) Hint() string {
 // RefusalCode is the field "code" in the JSON form of the error.
 func (e *risksError) RefusalCode() string { return e.risks[0].Code }
 
+// RefusedRisks is the field "risks" in the JSON form of the error.
+func (e *risksError) RefusedRisks() []plan.Risk { return e.risks }
+
 // acceptingFlags joins the flags of some risks, and another one. Each of them includes --yes.
 func acceptingFlags(all []plan.Risk, other string) string {
 	flags, codes := []string{other}, []string{}
 	for _, r := range all {
-		if code, byCode := strings.CutPrefix(r.Flag, "--"+riskFlag+" "); !byCode && !slices.Contains(flags, r.Flag) {
+		if code, byCode := strings.CutPrefix(r.Flag, "--"+RiskFlag+" "); !byCode && !slices.Contains(flags, r.Flag) {
 			flags = append(flags, r.Flag)
 		} else if byCode && !slices.Contains(codes, code) {
 			codes = append(codes, code)
 		}
 	}
 	if len(codes) > 0 {
-		flags = append(flags, "--"+riskFlag+" "+strings.Join(codes, ","))
+		flags = append(flags, "--"+RiskFlag+" "+strings.Join(codes, ","))
 	}
 	return strings.Join(slices.DeleteFunc(flags, func(flag string) bool { return flag == "" || flag == "--yes" }), " ")
-}
-
-// risksOf returns the risks that an error lists.
-func risksOf(err error) []plan.Risk {
-	if refused, ok := errors.AsType[*risksError](err); ok {
-		return refused.risks
-	}
-	return nil
 }

@@ -1,19 +1,20 @@
-package main
+package rootcmd
 
 import (
+	"io"
 	"strings"
 	"testing"
 
+	"muster/cmd/muster/internal/cli"
 	"muster/provision/inventory"
 )
 
 func TestPrintedCommandsHaveTheFlagsOfTheRun(t *testing.T) {
-	a := &app{}
-	a.root = newRootCommand(a)
-	if err := a.root.ParseFlags([]string{"-f", "my lab.yaml", "--ca-identity", "me.key"}); err != nil {
+	factory := cli.NewFactory(nil, io.Discard, io.Discard)
+	if err := New(factory).ParseFlags([]string{"-f", "my lab.yaml", "--ca-identity", "me.key"}); err != nil {
 		t.Fatal(err)
 	}
-	advice := a.completer(true, &inventory.Cluster{Name: "lab", Hosts: []inventory.Host{{Name: "a"}, {Name: "b"}}})
+	advice := factory.Inventory.Completer(true, &inventory.Cluster{Name: "lab", Hosts: []inventory.Host{{Name: "a"}, {Name: "b"}}})
 	for _, text := range []string{ // ^ stands for the flags
 		"run muster replace a b^; a new member gets the data",
 		"run muster recover --from a^ for this, or muster restore --history c0.1 --at 2026-12-18T14:05:00.1Z^ for that",

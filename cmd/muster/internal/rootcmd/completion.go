@@ -1,26 +1,31 @@
-package main
+package rootcmd
 
 import (
 	"slices"
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/command/certs"
+	"muster/cmd/muster/internal/command/integrate/kubeadm"
 	"muster/cmd/muster/internal/inventories"
 	"muster/provision/inventory"
 	"muster/provision/snapshot/partial"
 )
 
-// addCompletions tells the shell which values the arguments and flags of a command and its subcommands take.
-func (a *app) addCompletions(cmd *cobra.Command) {
+// completions offers the shell the values of arguments and flags, among them the hosts and clusters of the inventory.
+type completions struct{ inventory *inventories.Loader }
+
+// addTo tells the shell which values the arguments and flags of a command and its subcommands take.
+func (c completions) addTo(cmd *cobra.Command) {
 	fixed := func(values ...string) cobra.CompletionFunc {
 		return cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)
 	}
 	offers := map[string]cobra.CompletionFunc{
-		"api-version": fixed(kubeadmVersions()...),
+		"api-version": fixed(kubeadm.Versions()...),
 		"arch":        fixed("amd64", "arm64"),
-		"for":         fixed(kubeAPIServer, controlPlane),
-		"from":        a.completeHosts,
-		"host":        a.completeHosts,
+		"for":         fixed(certs.ForKubeAPIServer, certs.ForControlPlane),
+		"from":        c.completeHosts,
+		"host":        c.completeHosts,
 		"log-level":   fixed("debug", "info", "warn", "error"),
 		"topology":    fixed(string(inventory.External), string(inventory.Stacked)),
 		"until":       fixed("trust", "issue", "drop"),
@@ -29,7 +34,7 @@ func (a *app) addCompletions(cmd *cobra.Command) {
 			return formatsOf(cmd.CommandPath()), cobra.ShellCompDirectiveNoFileComp
 		},
 		"cluster": func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
-			return inventories.Names(a.clustersToComplete(nil)), cobra.ShellCompDirectiveNoFileComp
+			return inventories.Names(c.clustersToComplete(nil)), cobra.ShellCompDirectiveNoFileComp
 		},
 	}
 	if cmd.Name() == "top" { // its hosts are those without an inventory
@@ -42,19 +47,19 @@ func (a *app) addCompletions(cmd *cobra.Command) {
 	}
 	switch cmd.CommandPath() {
 	case "muster exec", "muster logs", "muster remove", "muster replace", "muster kubeadm join", "muster kubeadm reset":
-		cmd.ValidArgsFunction = a.completeHosts
+		cmd.ValidArgsFunction = c.completeHosts
 	}
 	if cmd.Use == cmd.Name() { // it takes no argument
 		cmd.ValidArgsFunction = cobra.NoFileCompletions
 	}
 	for _, sub := range cmd.Commands() {
-		a.addCompletions(sub)
+		c.addTo(sub)
 	}
 }
 
-func (a *app) completeHosts(_ *cobra.Command, given []string, _ string) (names []string, _ cobra.ShellCompDirective) {
-	for _, cluster := range a.clustersToComplete(a.selected) {
-		names = append(names, hostNames(cluster)...)
+func (c completions) completeHosts(_ *cobra.Command, given []string, _ string) (names []string, _ cobra.ShellCompDirective) {
+	for _, cluster := range c.clustersToComplete(c.inventory.Selected) {
+		names = append(names, inventories.HostNames(cluster)...)
 	}
 	slices.Sort(names)
 	names = slices.DeleteFunc(slices.Compact(names), func(name string) bool { return slices.Contains(given, name) })
@@ -62,11 +67,11 @@ func (a *app) completeHosts(_ *cobra.Command, given []string, _ string) (names [
 }
 
 // clustersToComplete reads neither standard input nor the SSH configuration, whose commands could ask a question.
-func (a *app) clustersToComplete(selected []string) []*inventory.Cluster {
-	if slices.Contains(a.files, standardInput) {
+func (c completions) clustersToComplete(selected []string) []*inventory.Cluster {
+	if c.inventory.ReadsStdin() {
 		return nil
 	}
-	source := inventories.Source{Files: a.files, Selected: selected}
+	source := inventories.Source{Files: c.inventory.Files, Selected: selected}
 	// An invalid inventory offers nothing.
 	clusters, _, _ := source.Read(inventory.WithoutSSH(), inventory.OptionalStoreKeys(), inventory.OptionalServer())
 	return clusters

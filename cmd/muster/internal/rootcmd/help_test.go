@@ -1,11 +1,13 @@
-package main
+package rootcmd
 
 import (
-	"regexp"
+	"io"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/internal/cli"
 )
 
 func TestHelpFitsATerminal(t *testing.T) {
@@ -34,39 +36,5 @@ func TestHelpFitsATerminal(t *testing.T) {
 			visit(sub)
 		}
 	}
-	visit(newRootCommand(&app{}))
-}
-
-func TestEachCommandHasAnExampleThatParses(t *testing.T) {
-	var visit func(*cobra.Command)
-	visit = func(parent *cobra.Command) {
-		for _, cmd := range parent.Commands() {
-			if !cmd.Hidden && !strings.Contains(cmd.Example, cmd.CommandPath()) {
-				t.Errorf("%s has no example", cmd.CommandPath())
-			}
-			for line := range strings.Lines(cmd.Example) {
-				line, _, _ = strings.Cut(line, " >")
-				mustParse(t, line)
-			}
-			visit(cmd)
-		}
-	}
-	visit(newRootCommand(&app{}))
-}
-
-var shellArgument = regexp.MustCompile(`"[^"]*"|'[^']*'|\S+`)
-
-// mustParse checks the subcommand, the flags and the number of arguments of a command line.
-func mustParse(t *testing.T, line string) {
-	t.Helper()
-	cmd, args, err := newRootCommand(&app{}).Find(shellArgument.FindAllString(line, -1)[1:])
-	if err == nil {
-		err = cmd.ParseFlags(args)
-	}
-	if err == nil {
-		err = cmd.ValidateArgs(cmd.Flags().Args())
-	}
-	if err != nil {
-		t.Errorf("%q does not parse: %v", line, err)
-	}
+	visit(New(cli.NewFactory(nil, io.Discard, io.Discard)))
 }

@@ -1,4 +1,4 @@
-package main
+package rootcmd
 
 import (
 	"embed"
@@ -11,9 +11,19 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
+
+	"muster/cmd/muster/internal/cli"
+	"muster/cmd/muster/internal/ui/terminal"
+	"muster/cmd/muster/internal/ui/textfmt"
 )
 
-func newManCommand(a *app) *cobra.Command {
+// manOptions has what muster man works with.
+type manOptions struct {
+	io *terminal.Streams
+}
+
+func newManCommand(factory *cli.Factory) *cobra.Command {
+	o := &manOptions{io: factory.IO}
 	return &cobra.Command{
 		Use:   "man DIR",
 		Short: "write the manual pages",
@@ -21,11 +31,11 @@ func newManCommand(a *app) *cobra.Command {
 muster-apply.1 and so on, and those of musterd, musterctl and the inventory. It creates the directory if necessary.`,
 		Hidden: true,
 		Args:   cobra.ExactArgs(1),
-		RunE:   func(cmd *cobra.Command, args []string) error { return a.man(cmd.Root(), args[0]) },
+		RunE:   func(cmd *cobra.Command, args []string) error { return o.run(cmd.Root(), args[0]) },
 	}
 }
 
-func (a *app) man(root *cobra.Command, dir string) error {
+func (o *manOptions) run(root *cobra.Command, dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("create a directory for the pages: %w", err)
 	}
@@ -41,7 +51,7 @@ func (a *app) man(root *cobra.Command, dir string) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(a.out, "%s: %s\n", dir, count(len(pages), "page"))
+	fmt.Fprintf(o.io.Out, "%s: %s\n", dir, textfmt.Count(len(pages), "page"))
 	return nil
 }
 

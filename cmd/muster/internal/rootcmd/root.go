@@ -1,78 +1,62 @@
-package main
+// Package rootcmd builds the command muster from the groups of commands, reads the global flags and runs a command line.
+package rootcmd
 
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
+	"os"
+	"os/signal"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/cli"
+	"muster/cmd/muster/internal/command/backup"
+	"muster/cmd/muster/internal/command/certs"
+	"muster/cmd/muster/internal/command/inspect"
+	"muster/cmd/muster/internal/command/integrate"
+	"muster/cmd/muster/internal/command/repair"
+	"muster/cmd/muster/internal/command/setup"
+	"muster/cmd/muster/internal/command/takedown"
+	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/ui/errortext"
+	"muster/cmd/muster/internal/ui/output"
 	"muster/provision/remote"
 )
 
-// streams are the three standard streams of a process.
-type streams struct {
-	in  io.Reader
-	out io.Writer
-	err io.Writer
+// Main runs the command line of this process until it ends or is interrupted, and returns the exit code.
+func Main() int {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
+	context.AfterFunc(ctx, stop) // a second interrupt ends the process at once
+	return Run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr)
 }
 
-// run executes one command line, prints its errors and returns its exit code.
-func run(ctx context.Context, args []string, std streams) int {
-	a := &app{in: std.in, out: textWriter{out: std.out}}
-	a.err = a.fit(std.err)
-	defer a.close()
-	root := newRootCommand(a)
-	a.root, a.advice.Root = root, root
+// Run executes one command line, prints its errors and returns its exit code.
+func Run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer) int {
+	factory := cli.NewFactory(in, out, errOut)
+	defer factory.Close()
+	root := New(factory)
 	root.SetArgs(args)
 	cmd, err := root.ExecuteContextC(ctx)
-	a.command, err = cmd, suggestFlag(cmd, suggest(root, err))
-	if errors.Is(err, errDrift) {
-		a.events.end(nil)
-		return exitDrift
+	factory.Errors.Command, err = cmd, suggestFlag(cmd, suggest(root, err))
+	if errors.Is(err, errortext.ErrDrift) {
+		factory.Runner.Progress.CloseEvents(nil)
+		return errortext.ExitDrift
 	}
-	a.events.end(err)
-	code := a.report(err)
-	if code == exitUsage && cmd.Name() == planName { // plan exits with 2 when there are changes
-		code = exitFailed
+	factory.Runner.Progress.CloseEvents(err)
+	code := factory.Errors.Report(err)
+	if code == errortext.ExitUsage && cmd.Name() == "plan" { // plan exits with 2 when there are changes
+		code = errortext.ExitFailed
 	}
 	return code
 }
 
-// acceptYes lets a script pass --yes to every command that changes something, also to one that has no such question.
-func acceptYes(root *cobra.Command) {
-	for _, name := range []string{
-		"backup", "certs csr", "certs decrypt-key", "certs encrypt-key", "certs export", "certs recover", "certs renew",
-		"heal", "image", "init", "recover",
-	} {
-		cmd, _, _ := root.Find(strings.Fields(name))
-		cmd.Flags().BoolP("yes", "y", false, "")
-		cmd.Flag("yes").Hidden = true
-	}
-}
-
-// addCommands groups the subcommands by purpose. cobra sorts each group.
-func addCommands(root *cobra.Command, a *app) {
-	group := func(title string, commands ...func(*app) *cobra.Command) {
-		root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
-		for _, construct := range commands {
-			cmd := construct(a)
-			cmd.GroupID = title
-			root.AddCommand(cmd)
-		}
-	}
-	group("Set up and change", newInitCommand, newValidateCommand, newTrustCommand, newPlanCommand, newApplyCommand, newAdoptCommand, newCertsCommand, newDemoCommand, newPracticeCommand)
-	group("Inspect (after an accident, start with status)", newStatusCommand, newDoctorCommand, newLogsCommand, newTopCommand, newCtlCommand, newExecCommand)
-	group("Repair", newReplaceCommand, newRecoverCommand, newHealCommand)
-	group("Back up and restore", newBackupCommand, newRestoreCommand)
-	group("Take down", newRemoveCommand, newResetCommand)
-	group("Integrate", newKubeadmCommand, newImageCommand, newMonitoringCommand)
-	root.AddCommand(newManCommand(a), newVersionCommand(a))
-}
-
-func newRootCommand(a *app) *cobra.Command {
+// New returns the command muster with all its subcommands.
+func New(factory *cli.Factory) *cobra.Command {
+	o := &rootOptions{Factory: factory}
 	root := &cobra.Command{
 		Use:   "muster",
 		Short: "install and operate an etcd-compatible cluster",
@@ -92,40 +76,70 @@ exit codes: 0 ok, 1 failed, 2 usage or invalid inventory; plan: 2 changes due`,
 		SilenceUsage:               true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			if identity := cmd.Flags().Lookup("identity"); identity != nil {
-				_ = identity.Value.Set(a.pipes.path(identity.Value.String())) // it takes any string
+				_ = identity.Value.Set(factory.Runner.Credentials.Pipes.Path(identity.Value.String())) // it takes any string
 			}
-			return a.start(cmd)
+			return o.start(cmd)
 		},
 	}
 	root.SetVersionTemplate("{{.Version}}\n")
-	root.SetIn(a.in)
-	root.SetOut(a.out)
-	root.SetErr(a.err)
+	root.SetIn(factory.IO.In)
+	root.SetOut(factory.IO.Out)
+	root.SetErr(factory.IO.Err)
 
 	flags := root.PersistentFlags()
-	flags.StringArrayVarP(&a.files, "file", "f", []string{defaultInventory}, `inventory file, or directory of inventory files; "-" reads standard input; can be repeated`)
-	flags.StringSliceVar(&a.selected, "cluster", nil, "names of the clusters to work on, if the inventory has several (default all)")
-	flags.StringVarP(&a.output, "output", "o", outputText,
+	flags.StringArrayVarP(&factory.Inventory.Files, "file", "f", []string{inventories.DefaultFile},
+		`inventory file, or directory of inventory files; "-" reads standard input; can be repeated`)
+	flags.StringSliceVar(&factory.Inventory.Selected, "cluster", nil,
+		"names of the clusters to work on, if the inventory has several (default all)")
+	flags.StringVarP(&factory.IO.Format, "output", "o", output.Plain,
 		`output format: "text" or "json"; "wide" for all details; "yaml" and "html" for status`)
-	flags.BoolVar(&a.json, "json", false, "same as --output json")
-	flags.StringVar(&a.logLevel, "log-level", "warn", "minimum severity of the log messages to print: debug, info, warn or error")
-	flags.StringVar(&a.logFile, "log-file", "", "append all log messages, including debug, to this file as JSON lines")
-	flags.StringVar(&a.eventsFile, "events", "", `append the events of the command to this file as JSON lines; "-" writes to standard output`)
-	flags.StringVar(&a.caIdentity, "ca-identity", "", "age identity or private SSH key that decrypts the certificate directory (environment: MUSTER_CA_IDENTITY)")
-	flags.Var(newDuration(&a.connectTimeout, remote.DefaultConnectTimeout), "connect-timeout", "SSH connection timeout per host")
-	flags.BoolVar(&a.noColor, "no-color", false, "disable colors (environment: NO_COLOR)")
+	flags.BoolVar(&o.json, "json", false, "same as --output json")
+	flags.StringVar(&o.logLevel, "log-level", "warn", "minimum severity of the log messages to print: debug, info, warn or error")
+	flags.StringVar(&o.logFile, "log-file", "", "append all log messages, including debug, to this file as JSON lines")
+	flags.StringVar(&o.eventsFile, "events", "", `append the events of the command to this file as JSON lines; "-" writes to standard output`)
+	flags.StringVar(&factory.Runner.Credentials.CAIdentity, "ca-identity", "",
+		"age identity or private SSH key that decrypts the certificate directory (environment: MUSTER_CA_IDENTITY)")
+	flags.Var(cli.NewDuration(&factory.Runner.ConnectTimeout, remote.DefaultConnectTimeout), "connect-timeout",
+		"SSH connection timeout per host")
+	flags.BoolVar(&factory.IO.NoColor, "no-color", false, "disable colors (environment: NO_COLOR)")
 
-	addCommands(root, a)
+	addCommands(root, factory)
 	acceptYes(root)
-	a.addCompletions(root)
+	completions{factory.Inventory}.addTo(root)
 	wrapHelp(root)
+	factory.Inventory.Root, factory.IO.Advice.Root = root, root
 	return root
 }
 
-// noArguments is cobra.NoArgs with a clearer error.
-func noArguments(cmd *cobra.Command, args []string) error {
-	if len(args) == 0 {
-		return nil
+// addCommands groups the subcommands by purpose. cobra sorts each group.
+func addCommands(root *cobra.Command, factory *cli.Factory) {
+	group := func(title string, commands ...func(*cli.Factory) *cobra.Command) {
+		root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
+		for _, construct := range commands {
+			cmd := construct(factory)
+			cmd.GroupID = title
+			root.AddCommand(cmd)
+		}
 	}
-	return fmt.Errorf("%s takes no arguments, got %q", cmd.CommandPath(), args[0])
+	group("Set up and change", setup.NewInitCommand, setup.NewValidateCommand, setup.NewTrustCommand, setup.NewPlanCommand,
+		setup.NewApplyCommand, setup.NewAdoptCommand, certs.NewCertsCommand, setup.NewDemoCommand, setup.NewPracticeCommand)
+	group("Inspect (after an accident, start with status)", inspect.NewStatusCommand, inspect.NewDoctorCommand, inspect.NewLogsCommand,
+		inspect.NewTopCommand, inspect.NewCtlCommand, inspect.NewExecCommand)
+	group("Repair", repair.NewReplaceCommand, repair.NewRecoverCommand, repair.NewHealCommand)
+	group("Back up and restore", backup.NewBackupCommand, backup.NewRestoreCommand)
+	group("Take down", takedown.NewRemoveCommand, takedown.NewResetCommand)
+	group("Integrate", integrate.NewKubeadmCommand, integrate.NewImageCommand, integrate.NewMonitoringCommand)
+	root.AddCommand(newManCommand(factory), newVersionCommand(factory))
+}
+
+// acceptYes lets a script pass --yes to every command that changes something, also to one that has no such question.
+func acceptYes(root *cobra.Command) {
+	for _, name := range []string{
+		"backup", "certs csr", "certs decrypt-key", "certs encrypt-key", "certs export", "certs recover", "certs renew",
+		"heal", "image", "init", "recover",
+	} {
+		cmd, _, _ := root.Find(strings.Fields(name))
+		cmd.Flags().BoolP("yes", "y", false, "")
+		cmd.Flag("yes").Hidden = true
+	}
 }

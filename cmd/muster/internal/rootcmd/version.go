@@ -1,4 +1,4 @@
-package main
+package rootcmd
 
 import (
 	"fmt"
@@ -7,7 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/cli"
 	"muster/cmd/muster/internal/ui/output"
+	"muster/cmd/muster/internal/ui/terminal"
 	"muster/kvserver/report"
 )
 
@@ -23,17 +25,25 @@ func (b build) String() string {
 	return fmt.Sprintf("muster %s %s %s %s", b.Version, b.Revision, b.Go, b.Platform)
 }
 
-func newVersionCommand(a *app) *cobra.Command {
+// versionOptions has what muster version works with.
+type versionOptions struct {
+	io *terminal.Streams
+}
+
+func newVersionCommand(factory *cli.Factory) *cobra.Command {
+	o := &versionOptions{io: factory.IO}
 	return &cobra.Command{
 		Use:     "version",
 		Short:   "print the version of muster",
 		Example: "  muster version",
-		Args:    noArguments,
-		RunE: func(*cobra.Command, []string) error {
-			b := thisBuild()
-			return a.print.Line(b, output.Textf("%s\n", b))
-		},
+		Args:    cli.NoArguments,
+		RunE:    func(*cobra.Command, []string) error { return o.run() },
 	}
+}
+
+func (o *versionOptions) run() error {
+	b := thisBuild()
+	return o.io.Print.Line(b, output.Textf("%s\n", b))
 }
 
 func thisBuild() build {

@@ -14,7 +14,7 @@ import (
 
 // builds has the packages that a suite compiles with the go command.
 var builds = map[string][]string{
-	"cmd/muster":                             {"cmd/musterd", "cmd/musterctl"},
+	"cmd/muster/test":                        {"cmd/musterd", "cmd/musterctl"},
 	"kvserver/test/benchmark":                {"cmd/musterd"},
 	"kvserver/test/chaos":                    {"cmd/musterd"},
 	"kvserver/test/support/processes":        {"cmd/musterd"},
@@ -27,7 +27,7 @@ var builds = map[string][]string{
 
 // reads has the prefixes of the files of other directories that a suite reads. The empty prefix is that of all files.
 var reads = map[string][]string{
-	"cmd/muster":                             {"README.md", "docs/commands.md", "docs/inventory.md", "docs/security.md"},
+	"cmd/muster/test":                        {"README.md", "docs/commands.md", "docs/inventory.md", "docs/security.md"},
 	"cmd/musterd":                            {"docs/musterd.md"},
 	"docs/section":                           {""},
 	"provision/test/tooling/changed":         {""},

@@ -26,7 +26,7 @@ func TestSelection(t *testing.T) {
 	const (
 		lab       = " provision/test/realhosts/lab"
 		chaos     = " kvserver/test/chaos"
-		installer = " provision cmd/muster provision/test/simulated/drill provision/test/simulated/released" + lab
+		installer = " provision cmd/muster/test provision/test/simulated/drill provision/test/simulated/released" + lab
 		server    = " kvserver kvserver/internal/store/mvcc kvserver/internal/replica kvserver/test/faults" + chaos
 	)
 	all := mustReadSuites(t)
@@ -38,7 +38,8 @@ func TestSelection(t *testing.T) {
 		{"provision/internal/host/actual/scripts/data.sh", "provision/internal/host/actual" + installer, server},
 		{"provision/test/support/testenv/testdata/launcher/main.go", installer, server},
 		{"templates/musterd.service.tmpl", "provision/internal/host/desired" + installer, server},
-		{"cmd/muster/status.go", "cmd/muster provision/test/simulated/drill provision/test/controlplane/kubernetes" + lab, server},
+		{"cmd/muster/internal/command/inspect/status.go",
+			"cmd/muster cmd/muster/test provision/test/simulated/drill provision/test/controlplane/kubernetes" + lab, server},
 		{"cmd/musterd/main.go", "kvserver/test/faults provision/inventory/serverflag" + chaos + installer, "kvserver/internal/store/mvcc"},
 		{"kvserver/internal/store/mvcc/store.go", "kvserver/test/otherclients" + server + installer, "pki"},
 		{"kvserver/internal/replica/DESIGN.md", "kvserver/internal/replica", chaos + installer},

@@ -1,4 +1,4 @@
-package main
+package backup
 
 import (
 	"context"
@@ -15,6 +15,10 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/cli"
+	"muster/cmd/muster/internal/fleet"
+	"muster/cmd/muster/internal/operation"
+	"muster/cmd/muster/internal/ui/textfmt"
 	"muster/cmd/muster/internal/usage"
 	"muster/pki"
 	"muster/provision"
@@ -23,9 +27,17 @@ import (
 	"muster/templates/shellword"
 )
 
-func newBackupCommand(a *app) *cobra.Command {
-	var keep int
-	var unencrypted bool
+// backupOptions has the flags of muster backup, and what it works with.
+type backupOptions struct {
+	fleet *fleet.Runner
+
+	keep        int
+	unencrypted bool
+}
+
+// NewBackupCommand returns the command muster backup.
+func NewBackupCommand(factory *cli.Factory) *cobra.Command {
+	o := &backupOptions{fleet: factory.Fleet}
 	cmd := &cobra.Command{
 		Use:     "backup [DIR|FILE]",
 		Short:   "save a verified snapshot of the cluster in a local file",
@@ -48,11 +60,11 @@ The format is that of "etcdctl snapshot save". The file contains all secrets of
 the cluster. With backup.recipient in the inventory it is encrypted, whatever its
 name is. Otherwise keep it where only you can read it.`,
 		Args: cobra.MatchAll(refuseUnknownWord, cobra.MaximumNArgs(1)),
-		RunE: func(cmd *cobra.Command, args []string) error { return a.backup(cmd.Context(), args, keep, unencrypted) },
+		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd.Context(), args) },
 	}
-	cmd.Flags().IntVar(&keep, "keep", 0, "number of snapshots to keep in the directory; 0 keeps all")
-	cmd.Flags().BoolVar(&unencrypted, "unencrypted", false, "do not encrypt the snapshot for backup.recipient, so that etcdutl can read it")
-	cmd.AddCommand(newBackupListCommand(a), newBackupHistoryCommand(a), newBackupDiffCommand(a), newBackupVerifyCommand(a))
+	cmd.Flags().IntVar(&o.keep, "keep", 0, "number of snapshots to keep in the directory; 0 keeps all")
+	cmd.Flags().BoolVar(&o.unencrypted, "unencrypted", false, "do not encrypt the snapshot for backup.recipient, so that etcdutl can read it")
+	cmd.AddCommand(newListCommand(factory), newHistoryCommand(factory), newDiffCommand(factory), newVerifyCommand(factory))
 	return cmd
 }
 
@@ -100,47 +112,47 @@ func nearestCommand(backup *cobra.Command, word string) string {
 	return "backup " + slices.MinFunc(backup.Commands(), func(a, b *cobra.Command) int { return distance(a) - distance(b) }).Name()
 }
 
-func (a *app) backup(ctx context.Context, args []string, keep int, unencrypted bool) error {
-	if keep < 0 {
-		return usage.Error(fmt.Errorf("invalid --keep %d", keep), "use a number of snapshots, or 0 to keep all")
+func (o *backupOptions) run(ctx context.Context, args []string) error {
+	if o.keep < 0 {
+		return usage.Error(fmt.Errorf("invalid --keep %d", o.keep), "use a number of snapshots, or 0 to keep all")
 	}
-	r := routine{run: func(ctx context.Context, a *app, cluster *inventory.Cluster) error {
-		return a.backupOne(ctx, cluster, args, keep, unencrypted)
+	r := fleet.Routine{Run: func(ctx context.Context, worker *fleet.Worker, cluster *inventory.Cluster) error {
+		return o.runOne(ctx, worker, cluster, args)
 	}}
-	if len(args) > 0 && snapshot.PlaceFor(args[0], keep).File != "" {
-		r.forOne = "the file " + args[0]
+	if len(args) > 0 && snapshot.PlaceFor(args[0], o.keep).File != "" {
+		r.ForOne = "the file " + args[0]
 	}
-	return a.runRoutine(ctx, r)
+	return o.fleet.Run(ctx, r)
 }
 
-func (a *app) backupOne(ctx context.Context, cluster *inventory.Cluster, args []string, keep int, unencrypted bool) error {
-	place := snapshot.Place{Dir: provision.BackupDir(cluster), Keep: keep}
+func (o *backupOptions) runOne(ctx context.Context, worker *fleet.Worker, cluster *inventory.Cluster, args []string) error {
+	place := snapshot.Place{Dir: provision.BackupDir(cluster), Keep: o.keep}
 	if len(args) > 0 {
-		place = snapshot.PlaceFor(args[0], keep)
+		place = snapshot.PlaceFor(args[0], o.keep)
 	}
-	if place.File != "" && keep > 0 {
+	if place.File != "" && o.keep > 0 {
 		return usage.Error(errors.New("--keep needs a directory"), "pass a directory instead of a file, or omit --keep")
 	}
-	if place.Unencrypted = unencrypted; unencrypted && strings.HasSuffix(place.File, snapshot.EncryptedSuffix) {
+	if place.Unencrypted = o.unencrypted; o.unencrypted && strings.HasSuffix(place.File, snapshot.EncryptedSuffix) {
 		return usage.Error(errors.New("an unencrypted snapshot must not end in .age"), "name another file, or omit --unencrypted")
 	}
 	begun := time.Now()
-	r := a.newReporter(nil)
-	saved, err := provision.Backup(ctx, cluster, a.options(ctx, operationFlags{}, r), place)
-	r.stop(err == nil)
+	r := worker.Runner.Progress.Start(nil)
+	saved, err := provision.Backup(ctx, cluster, worker.Runner.Options(ctx, operation.Flags{}, r), place)
+	r.Stop(err == nil)
 	if err != nil {
-		if missing := a.notInstalled(ctx, cluster); missing != nil {
+		if missing := worker.Runner.NotInstalled(ctx, cluster); missing != nil {
 			return missing
 		}
-		return a.explain(err)
+		return worker.Errors.Explain(err)
 	}
-	return a.print.Line(backupResult{
+	return worker.IO.Print.Line(backupResult{
 		Time: time.Now(), Kind: "result", Seconds: time.Since(begun).Seconds(),
 		Path: saved.Path, Snapshot: saved.Manifest, Removed: saved.Removed,
 	}, func(w io.Writer) {
 		fmt.Fprintf(w, "%s\n", saved.Path)
 		fmt.Fprintf(w, "  cluster %s (%s), from member %s\n", saved.Cluster, saved.ClusterID, saved.Member)
-		fmt.Fprintf(w, "  revision %d, %s, %s, hash %s\n", saved.Revision, count(saved.Keys, "key"), humanize.IBytes(uint64(saved.Size)),
+		fmt.Fprintf(w, "  revision %d, %s, %s, hash %s\n", saved.Revision, textfmt.Count(saved.Keys, "key"), humanize.IBytes(uint64(saved.Size)),
 			saved.Hash)
 		fmt.Fprintf(w, "  sha256 %s, verified\n", saved.SHA256)
 		if saved.EncryptedSize == 0 && cluster.Backup.EncryptTo() != "" {

@@ -1,4 +1,4 @@
-package main
+package backup
 
 import (
 	"context"
@@ -13,16 +13,29 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/backups"
+	"muster/cmd/muster/internal/cli"
+	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/operation"
+	"muster/cmd/muster/internal/ui/terminal"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision/base/keyname"
 	"muster/provision/inventory"
 	"muster/provision/snapshot"
 )
 
-func newBackupDiffCommand(a *app) *cobra.Command {
-	var source backups.Source
-	var keys bool
-	var etcdPrefix string
+// diffOptions has the flags of muster backup diff, and what it works with.
+type diffOptions struct {
+	io        *terminal.Streams
+	inventory *inventories.Loader
+	runner    *operation.Runner
+
+	source     backups.Source
+	keys       bool
+	etcdPrefix string
+}
+
+func newDiffCommand(factory *cli.Factory) *cobra.Command {
+	o := &diffOptions{io: factory.IO, inventory: factory.Inventory, runner: factory.Runner}
 	cmd := &cobra.Command{
 		Use:     "diff FROM TO",
 		Short:   "show which keys differ between two backups",
@@ -32,20 +45,20 @@ of Kubernetes are grouped by resource and namespace. FROM and TO are snapshots, 
 in the continuous backup such as 2026-12-18T14:05.`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.diffBackups(cmd.Context(), args[0], args[1], source, etcdPrefix, keys)
+			return o.run(cmd.Context(), args[0], args[1])
 		},
 	}
-	cmd.Flags().BoolVar(&keys, "keys", false, "print every key")
-	cmd.Flags().StringVar(&source.History, "history", "", historyUsage)
-	cmd.Flags().StringVar(&source.Identity, "identity", "", identityUsage)
-	cmd.Flags().StringVar(&etcdPrefix, "etcd-prefix", "", etcdPrefixUsage)
+	cmd.Flags().BoolVar(&o.keys, "keys", false, "print every key")
+	cmd.Flags().StringVar(&o.source.History, "history", "", cli.HistoryUsage)
+	cmd.Flags().StringVar(&o.source.Identity, "identity", "", cli.IdentityUsage)
+	cmd.Flags().StringVar(&o.etcdPrefix, "etcd-prefix", "", cli.EtcdPrefixUsage)
 	return cmd
 }
 
-func (a *app) diffBackups(ctx context.Context, from, to string, source backups.Source, etcdPrefix string, keys bool) error {
+func (o *diffOptions) run(ctx context.Context, from, to string) error {
 	var files [2]string
 	for i, name := range []string{from, to} {
-		backup, err := a.backupNamed(ctx, name, source)
+		backup, err := o.backupNamed(ctx, name, o.source)
 		if err != nil {
 			return err
 		}
@@ -59,15 +72,15 @@ func (a *app) diffBackups(ctx context.Context, from, to string, source backups.S
 	if err != nil {
 		return err
 	}
-	layout, err := snapshot.Layout(ctx, etcdPrefix, files[:]...)
+	layout, err := snapshot.Layout(ctx, o.etcdPrefix, files[:]...)
 	if err != nil {
 		return err
 	}
-	return a.print.Line(map[string]any{"differences": all}, func(w io.Writer) {
+	return o.io.Print.Line(map[string]any{"differences": all}, func(w io.Writer) {
 		switch {
 		case len(all) == 0:
 			fmt.Fprintln(w, "both have the same keys and values")
-		case keys:
+		case o.keys:
 			for _, d := range all {
 				fmt.Fprintf(w, "%-8s %s\n", d.Change, keyname.Printable(d.Key))
 			}
@@ -78,19 +91,20 @@ func (a *app) diffBackups(ctx context.Context, from, to string, source backups.S
 }
 
 // backupNamed returns the snapshot that an argument of diff means.
-func (a *app) backupNamed(ctx context.Context, name string, source backups.Source) (backups.Opened, error) {
+func (o *diffOptions) backupNamed(ctx context.Context, name string, source backups.Source) (backups.Opened, error) {
 	if info, err := os.Stat(name); err == nil && !info.IsDir() {
-		return a.openBackup(ctx, nil, operationFlags{}, backups.Source{File: name, Identity: source.Identity})
+		return o.runner.OpenBackup(ctx, nil, operation.Flags{}, backups.Source{File: name, Identity: source.Identity})
 	}
 	if _, err := backups.ParseTime(name); errors.Is(err, backups.ErrNoTime) {
-		return backups.Opened{}, usage.Error(fmt.Errorf("%s is neither a file nor a time", name), "pass snapshots, or times such as 2026-12-18T14:05")
+		return backups.Opened{}, usage.Error(fmt.Errorf("%s is neither a file nor a time", name),
+			"pass snapshots, or times such as 2026-12-18T14:05")
 	}
-	cluster, err := a.loadInventory(inventory.WithoutSSH())
+	cluster, err := o.inventory.Load(inventory.WithoutSSH())
 	if err != nil {
 		return backups.Opened{}, err
 	}
 	source.At = name
-	return a.openBackup(ctx, cluster, operationFlags{}, source)
+	return o.runner.OpenBackup(ctx, cluster, operation.Flags{}, source)
 }
 
 func printGroups(w io.Writer, counts map[string]map[string]int) {

@@ -1,4 +1,4 @@
-package main
+package backup
 
 import (
 	"cmp"
@@ -14,15 +14,28 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/backups"
+	"muster/cmd/muster/internal/cli"
+	"muster/cmd/muster/internal/fleet"
+	"muster/cmd/muster/internal/operation"
 	"muster/cmd/muster/internal/ui/output"
+	"muster/cmd/muster/internal/ui/terminal"
+	"muster/cmd/muster/internal/ui/textfmt"
+	"muster/cmd/muster/internal/ui/view"
 	"muster/provision"
 	"muster/provision/archive"
 	"muster/provision/inventory"
 	"muster/provision/snapshot"
 )
 
-func newBackupListCommand(a *app) *cobra.Command {
-	var source backups.Source
+// listOptions has the flags of muster backup list, and what it works with.
+type listOptions struct {
+	fleet *fleet.Runner
+
+	source backups.Source
+}
+
+func newListCommand(factory *cli.Factory) *cobra.Command {
+	o := &listOptions{fleet: factory.Fleet}
 	cmd := &cobra.Command{
 		Use:     "list [LOCATION]",
 		Short:   "list the local snapshots, those on the hosts, and the times in the continuous backup",
@@ -35,17 +48,19 @@ time with --at. A terminal gets the newest snapshots. -o wide has all, also each
 backup location. In a table the headings go to standard error, so that scripts read only rows.
 A place that cannot be read is named; the exit code is 1 unless that is a host.`,
 		Args: cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				source.File = args[0]
-			}
-			return a.runRoutine(cmd.Context(), routine{
-				options: []inventory.Option{inventory.WithoutSSH()}, forOne: source.File,
-				run: func(ctx context.Context, a *app, c *inventory.Cluster) error { return a.listBackups(ctx, c, source) },
-			})
-		},
+		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd.Context(), args) },
 	}
 	return cmd
+}
+
+func (o *listOptions) run(ctx context.Context, args []string) error {
+	if len(args) > 0 {
+		o.source.File = args[0]
+	}
+	return o.fleet.Run(ctx, fleet.Routine{
+		Options: []inventory.Option{inventory.WithoutSSH()}, ForOne: o.source.File,
+		Run: o.runOne,
+	})
 }
 
 // backupList is the JSON output of backup list.
@@ -60,12 +75,12 @@ type backupList struct {
 	Unread string `json:"unread,omitempty"`
 }
 
-func (a *app) listBackups(ctx context.Context, cluster *inventory.Cluster, source backups.Source) error {
-	place, err := source.Place(cluster)
-	if err != nil && source.File != "" {
+func (o *listOptions) runOne(ctx context.Context, worker *fleet.Worker, cluster *inventory.Cluster) error {
+	place, err := o.source.Place(cluster)
+	if err != nil && o.source.File != "" {
 		return err
 	}
-	all := provision.ListBackups(ctx, cluster, a.options(ctx, operationFlags{}, nil), place)
+	all := provision.ListBackups(ctx, cluster, worker.Runner.Options(ctx, operation.Flags{}, nil), place)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -80,37 +95,37 @@ func (a *app) listBackups(ctx context.Context, cluster *inventory.Cluster, sourc
 		if failure == nil && !slices.ContainsFunc(cluster.Hosts, func(h inventory.Host) bool { return h.Name == u.Place }) {
 			failure = fmt.Errorf("the list lacks the backups in %s: %w", u.Place, u.Err)
 		} else {
-			fmt.Fprintln(a.err, "warning: "+backups.UnreadText(u))
+			fmt.Fprintln(worker.IO.Err, "warning: "+backups.UnreadText(u))
 		}
 	}
 	list.Unread = strings.Join(unread, "; ")
 	if r := all.Remains; r != nil {
-		fmt.Fprintf(a.err, "warning: history %s in %s, last written on %s, has no snapshot, so it cannot be restored\n",
-			r.Name(), place.URL, zoned(r.To))
+		fmt.Fprintf(worker.IO.Err, "warning: history %s in %s, last written on %s, has no snapshot, so it cannot be restored\n",
+			r.Name(), place.URL, view.Zoned(r.To))
 	} else if place.URL != "" && len(all.Spans) == 0 && failure == nil { // a mistyped or unmounted directory is empty, too
-		fmt.Fprintf(a.err, "warning: no backup was found in %s; check its name, and that it is mounted if it is a directory\n", place.URL)
+		fmt.Fprintf(worker.IO.Err, "warning: no backup was found in %s; check its name, and that it is mounted if it is a directory\n", place.URL)
 	}
-	return cmp.Or(a.printBackups(cluster, list), failure)
+	return cmp.Or(printBackups(worker.IO, cluster, list), failure)
 }
 
-func (a *app) printBackups(cluster *inventory.Cluster, list backupList) error {
-	if a.output != outputText {
-		return a.print.Line(list, nil)
+func printBackups(streams *terminal.Streams, cluster *inventory.Cluster, list backupList) error {
+	if streams.Format != output.Plain {
+		return streams.Print.Line(list, nil)
 	}
-	tables := list.tables(cluster, a.wide)
+	tables := list.tables(cluster, streams.Wide)
 	if len(tables) == 0 && list.Unread == "" {
-		return a.print.Line(list, output.Textf("there are no backups\n"))
+		return streams.Print.Line(list, output.Textf("there are no backups\n"))
 	}
-	if a.brief(a.out) {
-		return a.print.Line(list, func(w io.Writer) { list.printBrief(w, cluster) })
+	if streams.Brief(streams.Out) {
+		return streams.Print.Line(list, func(w io.Writer) { list.printBrief(w, cluster) })
 	}
 	for i, table := range tables {
 		heading, rows, _ := strings.Cut(table, "\n")
 		if i > 0 {
-			fmt.Fprintln(a.err)
+			fmt.Fprintln(streams.Err)
 		}
-		fmt.Fprintln(a.err, heading)
-		if err := a.print.Line(list, output.Textf("%s", rows)); err != nil {
+		fmt.Fprintln(streams.Err, heading)
+		if err := streams.Print.Line(list, output.Textf("%s", rows)); err != nil {
 			return err
 		}
 	}
@@ -143,9 +158,9 @@ func (list backupList) printBrief(w io.Writer, cluster *inventory.Cluster) {
 		fmt.Fprintln(w, heading)
 		all = slices.SortedStableFunc(slices.Values(all), func(a, b provision.AutomaticSnapshot) int { return b.Time.Compare(a.Time) })
 		for _, s := range all[:min(len(all), newestShown)] {
-			about := zoned(s.Time) + ", " + humanize.IBytes(uint64(s.Size))
+			about := view.Zoned(s.Time) + ", " + humanize.IBytes(uint64(s.Size))
 			if s.Revision > 0 {
-				about += fmt.Sprintf(", revision %d, %s", s.Revision, count(s.Keys, "key"))
+				about += fmt.Sprintf(", revision %d, %s", s.Revision, textfmt.Count(s.Keys, "key"))
 			}
 			fmt.Fprintf(w, "  %s\n    %s\n", about, s.Path)
 		}
@@ -211,14 +226,14 @@ func snapshotRow(s provision.AutomaticSnapshot) string {
 		revision = fmt.Sprint(s.Revision)
 	}
 	if s.Revision > 0 && (s.Keys > 0 || !strings.Contains(s.Path, "/snapshot-")) { // the name of an object does not tell them
-		keys = count(s.Keys, "key")
+		keys = textfmt.Count(s.Keys, "key")
 	}
-	return fmt.Sprintf("%s\trevision %s\t%s\t%s\t%s", zoned(s.Time), revision, humanize.IBytes(uint64(s.Size)), s.Path, keys)
+	return fmt.Sprintf("%s\trevision %s\t%s\t%s\t%s", view.Zoned(s.Time), revision, humanize.IBytes(uint64(s.Size)), s.Path, keys)
 }
 
 func spanKind(s archive.Span) string {
 	if s.Periodic {
-		return count(s.Snapshots, "snapshot")
+		return textfmt.Count(s.Snapshots, "snapshot")
 	}
 	return "continuous"
 }
@@ -226,9 +241,10 @@ func spanKind(s archive.Span) string {
 func spanRow(cluster *inventory.Cluster, s archive.Span, withHistory bool) string {
 	revision, keys := "-", "-"
 	if s.Keys != nil {
-		revision, keys = fmt.Sprint(s.Revision), count(int(*s.Keys), "key")
+		revision, keys = fmt.Sprint(s.Revision), textfmt.Count(int(*s.Keys), "key")
 	}
-	row := fmt.Sprintf("%s\tuntil %s\t%s\tcluster %s\trevision %s\t%s", zoned(s.From), roundedUp(s.To), spanKind(s), s.Cluster, revision, keys)
+	row := fmt.Sprintf("%s\tuntil %s\t%s\tcluster %s\trevision %s\t%s", view.Zoned(s.From), view.RoundedUp(s.To), spanKind(s), s.Cluster,
+		revision, keys)
 	if withHistory {
 		row += "\t" + backups.HistoryTitle(cluster, s)
 	}

@@ -1,43 +1,50 @@
-package main
+package backup
 
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"net/url"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"muster/cmd/muster/internal/backups"
+	"muster/cmd/muster/internal/cli"
+	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/operation"
+	"muster/cmd/muster/internal/ui/errortext"
+	"muster/cmd/muster/internal/ui/output"
+	"muster/cmd/muster/internal/ui/prompt"
 	"muster/cmd/muster/internal/ui/question"
+	"muster/cmd/muster/internal/ui/terminal"
+	"muster/cmd/muster/internal/ui/textfmt"
+	"muster/cmd/muster/internal/ui/view"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
-	"muster/provision/hint"
-	"muster/provision/inventory"
-	"muster/provision/snapshot"
 )
 
-// defaultBump is the recommendation of etcd's operations guide for a snapshot that
-// is up to a week old, at 1500 writes per second.
-const defaultBump = 1_000_000_000
+// restoreOptions has the flags of muster restore, and what it works with.
+type restoreOptions struct {
+	io        *terminal.Streams
+	prompt    *prompt.Prompter
+	errors    *errortext.Printer
+	inventory *inventories.Loader
+	runner    *operation.Runner
 
-const newCAUsage = "create a new CA if certificates are needed and the CA key is lost; every client then needs new files"
+	flags     operation.Flags
+	bump      int64
+	newCA     bool
+	abort     bool
+	makesCopy bool
+	source    backups.Source
+	part      partFlags
+}
 
-const (
-	copyUsage        = "make a separate cluster, which leaves the backups, the ledger and the kube-apiservers of the original alone"
-	otherServerUsage = "that its hosts get another server"
-)
-
-func newRestoreCommand(a *app) *cobra.Command {
-	var flags operationFlags
-	var bump int64
-	var newCA, abort, makesCopy bool
-	var source backups.Source
-	var part partFlags
+// NewRestoreCommand returns the command muster restore.
+func NewRestoreCommand(factory *cli.Factory) *cobra.Command {
+	o := &restoreOptions{io: factory.IO, prompt: factory.Prompt, errors: factory.Errors, inventory: factory.Inventory, runner: factory.Runner}
 	cmd := &cobra.Command{
 		Use:   "restore [FILE|LOCATION]",
 		Short: "create the cluster again from a backup, or bring back a namespace or some keys",
@@ -102,196 +109,108 @@ deleted key.`,
   muster restore --at 2026-12-18T14:05 --namespace bank
   muster restore prod.db --prefix /registry/secrets/bank/`,
 		Args: cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				source.File = args[0]
-			}
-			if abort {
-				return a.abortRestore(cmd.Context(), cmd.Flags(), flags)
-			}
-			wanted, err := part.wanted(cmd.Flags())
-			if err != nil {
-				return err
-			}
-			if wanted {
-				return a.restorePart(cmd.Context(), flags, source, part)
-			}
-			flags.yes = part.yes
-			how := provision.RestoreOptions{BumpRevision: bump, AboveKnown: !cmd.Flags().Changed("bump-revision"), NewCA: newCA, Copy: makesCopy}
-			return a.restore(cmd.Context(), flags, source, how)
-		},
+		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd.Context(), cmd.Flags(), args) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&source.At, "at", "", "restore the state of the continuous backup at this time, such as 2026-12-18T14:05 or \"10m ago\" (default the newest)")
-	f.StringVar(&source.History, "history", "", historyUsage)
-	f.StringVar(&source.Identity, "identity", "", identityUsage)
-	flags.addLose(f, "that the writes since the snapshot are lost, and that new hosts replace it")
-	flags.addOutage(f, otherServerUsage)
-	flags.addRisks(f)
-	f.BoolVar(&makesCopy, "copy", false, copyUsage)
-	f.Int64Var(&bump, "bump-revision", defaultBump, "number to add to the revision of the snapshot; without the flag, the default is added to the highest known revision")
-	f.BoolVar(&abort, "abort", false, "give up an interrupted restore or recovery, and bring the old cluster back")
-	f.BoolVar(&newCA, "new-ca", false, newCAUsage)
-	f.StringVar(&flags.binaryDir, "binary-dir", "", "install musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
-	f.IntVar(&flags.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
-	f.BoolVar(&flags.downgrade, "allow-downgrade", false, downgradeUsage)
-	flags.timeout.addTo(f)
-	part.addTo(f)
+	f.StringVar(&o.source.At, "at", "",
+		"restore the state of the continuous backup at this time, such as 2026-12-18T14:05 or \"10m ago\" (default the newest)")
+	f.StringVar(&o.source.History, "history", "", cli.HistoryUsage)
+	f.StringVar(&o.source.Identity, "identity", "", cli.IdentityUsage)
+	o.flags.AddLose(f, "that the writes since the snapshot are lost, and that new hosts replace it")
+	o.flags.AddOutage(f, cli.OtherServerUsage)
+	o.flags.AddRisks(f)
+	f.BoolVar(&o.makesCopy, "copy", false, cli.CopyUsage)
+	f.Int64Var(&o.bump, "bump-revision", cli.DefaultBump,
+		"number to add to the revision of the snapshot; without the flag, the default is added to the highest known revision")
+	f.BoolVar(&o.abort, "abort", false, "give up an interrupted restore or recovery, and bring the old cluster back")
+	f.BoolVar(&o.newCA, "new-ca", false, cli.NewCAUsage)
+	f.StringVar(&o.flags.BinaryDir, "binary-dir", "", "install musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
+	f.IntVar(&o.flags.Concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
+	f.BoolVar(&o.flags.Downgrade, "allow-downgrade", false, cli.DowngradeUsage)
+	o.flags.Timeout.AddTo(f)
+	o.part.addTo(f)
 	return cmd
 }
 
-func (a *app) restore(ctx context.Context, flags operationFlags, source backups.Source, how provision.RestoreOptions) error {
-	if err := flags.check(); err != nil {
-		return err
+func (o *restoreOptions) run(ctx context.Context, given *pflag.FlagSet, args []string) error {
+	if len(args) > 0 {
+		o.source.File = args[0]
 	}
-	if how.BumpRevision < 0 {
-		return usage.Error(fmt.Errorf("invalid --bump-revision %d: revisions cannot decrease", how.BumpRevision), "omit the flag, or use 0 to continue at the revision of the snapshot")
+	if o.abort {
+		return o.abortRestore(ctx, given)
 	}
-	cluster, err := a.loadInventory()
+	wanted, err := o.part.wanted(given)
 	if err != nil {
 		return err
 	}
-	if err := flags.checkNames(cluster); err != nil {
+	if wanted {
+		return o.restorePart(ctx)
+	}
+	o.flags.Yes = o.part.yes
+	how := provision.RestoreOptions{BumpRevision: o.bump, AboveKnown: !given.Changed("bump-revision"), NewCA: o.newCA, Copy: o.makesCopy}
+	return o.restoreWhole(ctx, how)
+}
+
+func (o *restoreOptions) restoreWhole(ctx context.Context, how provision.RestoreOptions) error {
+	if err := o.flags.Check(); err != nil {
 		return err
 	}
-	d := a.newDialog(hostNames(cluster))
-	state, err := source.Prepare(ctx, cluster, a.options(ctx, flags, d), &how, func(states []provision.ArchivedState) (int, error) {
-		return a.chooseHistory(ctx, cluster, states)
+	if how.BumpRevision < 0 {
+		return usage.Error(fmt.Errorf("invalid --bump-revision %d: revisions cannot decrease", how.BumpRevision),
+			"omit the flag, or use 0 to continue at the revision of the snapshot")
+	}
+	cluster, err := o.inventory.Load()
+	if err != nil {
+		return err
+	}
+	if err := o.flags.CheckNames(cluster); err != nil {
+		return err
+	}
+	d := o.runner.NewDialog(inventories.HostNames(cluster))
+	state, err := o.source.Prepare(ctx, cluster, o.runner.Options(ctx, o.flags, d), &how, func(states []provision.ArchivedState) (int, error) {
+		return o.chooseHistory(ctx, cluster, states)
 	})
 	if err != nil {
 		return err
 	}
-	defer source.Discard(cluster, how.File)
-	isOlderThanAsked := state != nil && (state.Periodic || source.AfterNewest(state.Spans))
-	if !a.brief(a.err) || isOlderThanAsked { // else the form has the time
-		printLastWrite(a.err, source, state)
+	defer o.source.Discard(cluster, how.File)
+	isOlderThanAsked := state != nil && (state.Periodic || o.source.AfterNewest(state.Spans))
+	if !o.io.Brief(o.io.Err) || isOlderThanAsked { // else the form has the time
+		view.PrintLastWrite(o.io.Err, o.source, state)
 	}
 	first := "the history of the cluster starts" // a resumed restore does not ask, and clients may have written since
 	how.Confirm = func(loss provision.Loss) (bool, error) {
 		first = "new writes continue"
-		if err := a.print.Notice(map[string]any{"time": time.Now(), "kind": "loss", "loss": loss}, nil); err != nil {
+		if err := o.io.Print.Notice(map[string]any{"time": time.Now(), "kind": "loss", "loss": loss}, nil); err != nil {
 			return false, err
 		}
-		answer := flags.consentToLose(cluster, loss.Instead)
+		answer := o.flags.ConsentToLose(cluster, loss.Instead)
 		if loss.Drill { // with the inventory of the original, the other flag would replace its data
-			answer = flags.consent()
+			answer = o.flags.Consent()
 		}
-		form := question.Restore(cluster, loss, agoText(time.Since(loss.Source.Time)), defaultBump)
-		return d.askWithRisks(ctx, flags, cluster.Name, form, answer)
+		form := question.Restore(cluster, loss, textfmt.Ago(time.Since(loss.Source.Time)), cli.DefaultBump)
+		return d.AskWithRisks(ctx, o.flags, cluster.Name, form, answer)
 	}
-	if a.canPrompt() && len(flags.lose) == 0 {
-		how.AskCopy = func(cause string) (bool, error) { return d.askCopy(ctx, cluster, cause) }
+	if o.prompt.CanPrompt() && len(o.flags.Lose) == 0 {
+		how.AskCopy = func(cause string) (bool, error) { return d.AskCopy(ctx, cluster, cause) }
 	}
-	o := a.options(ctx, flags, d)
-	o.AskKubernetes = a.output == outputText
-	report, err := provision.Restore(ctx, cluster, o, how)
-	if err := d.end(err); err != nil {
+	opts := o.runner.Options(ctx, o.flags, d)
+	opts.AskKubernetes = o.io.Format == output.Plain
+	report, err := provision.Restore(ctx, cluster, opts, how)
+	if err := d.End(err); err != nil {
 		return err
 	}
-	err = a.print.Line(newRestoreResult(report), func(w io.Writer) {
-		fmt.Fprintf(w, "%s is restored to revision %d and verified: %s in %v\n", clusterOrCopy(cluster, report.Copy), report.Snapshot.Revision,
-			count(report.Changes, "change"), a.worked(report.Elapsed))
+	err = o.io.Print.Line(view.NewRestoreResult(report), func(w io.Writer) {
+		fmt.Fprintf(w, "%s is restored to revision %d and verified: %s in %v\n", view.ClusterOrCopy(cluster, report.Copy),
+			report.Snapshot.Revision,
+			textfmt.Count(report.Changes, "change"), o.prompt.Worked(report.Elapsed))
 		if report.Revision != report.Snapshot.Revision {
 			fmt.Fprintf(w, "%s at revision %d\n", first, report.Revision)
 		}
 		fmt.Fprintln(w)
-		printMembers(w, report.Status)
-		printAftermath(w, cluster, report, len(a.selected) > 0)
-		fmt.Fprint(w, remainingText(report.Remaining))
+		view.PrintMembers(w, report.Status)
+		view.PrintAftermath(w, cluster, report, o.inventory.Flags(cluster))
+		fmt.Fprint(w, view.RemainingText(report.Remaining))
 	})
-	return cmp.Or(err, controlPlaneError(report))
-}
-
-// restoreResult is the last line of the JSON output of restore and recover.
-type restoreResult struct {
-	applyResult
-	Revision int64  `json:"revision"`
-	Before   string `json:"before,omitempty"`
-	NewCA    bool   `json:"newCA,omitempty"`
-	provision.Moves
-	ControlPlane provision.ControlPlane `json:"controlPlane"`
-}
-
-func newRestoreResult(r *provision.RestoreReport) restoreResult {
-	return restoreResult{applyResult: newApplyResult(r.Changes, r.Elapsed, r.Status), Revision: r.Revision, Before: r.Before, NewCA: r.NewCA, Moves: r.Moves, ControlPlane: r.ControlPlane}
-}
-
-// printAftermath prints what is left for the operator to do after a restore or a recovery.
-func printAftermath(w io.Writer, cluster *inventory.Cluster, r *provision.RestoreReport, several bool) {
-	text := movesText(r.Moves)
-	if left := r.ControlPlane.Left; len(left) > 0 {
-		text = strings.Join(left, "\n") + "\n" + text
-	}
-	if ready := r.ControlPlane.Ready; len(ready) > 0 {
-		text = "restarted and ready: " + strings.Join(ready, ", ") + "\n" + text
-	}
-	if r.NewCA {
-		text += "the CA is new: every client needs new certificate files from " + provision.ClientFilesFrom(cluster) + "\n"
-	}
-	if r.Before != "" {
-		text += fmt.Sprintf("to return to the state before:\n  %s %s %s\n", invocation("muster"), restoreCommand(r.Before, r.Copy),
-			inventoryFlags(cluster, several))
-	}
-	fmt.Fprint(w, "\n"+text)
-}
-
-func clusterOrCopy(cluster *inventory.Cluster, isCopy bool) string {
-	if isCopy {
-		return "the copy of cluster " + cluster.Name
-	}
-	return "cluster " + cluster.Name
-}
-
-func restoreCommand(file string, isCopy bool) string {
-	if isCopy {
-		return snapshot.RestoreCommand(file) + " --copy"
-	}
-	return snapshot.RestoreCommand(file)
-}
-
-func controlPlaneError(r *provision.RestoreReport) error {
-	if !r.ControlPlane.Failed {
-		return nil
-	}
-	return hint.Add(errors.New("the data is restored, but Kubernetes does not work yet"), "do not restore again; repair and restart the components that the result names")
-}
-
-func movesText(m provision.Moves) string {
-	var b strings.Builder
-	if len(m.LeftBehind) > 0 {
-		b.WriteString("the machines of these former members must stay off, or be erased; together they could serve the old data:\n")
-	}
-	for _, left := range m.LeftBehind {
-		if at, err := url.Parse(left.ClientURL); err == nil && at.Hostname() == left.Name { // the backup has no names
-			fmt.Fprintf(&b, "  %s\n", left.ClientURL)
-		} else {
-			fmt.Fprintf(&b, "  %s (formerly %s)\n", left.ClientURL, left.Name)
-		}
-	}
-	if len(m.Gone) > 0 {
-		fmt.Fprintf(&b, "every client that uses %s needs the new endpoints, also Prometheus (muster monitoring DIR) and a kube-apiserver that muster has not changed (--etcd-servers):\n  %s\n", strings.Join(m.Gone, " or "), strings.Join(m.Endpoints, ","))
-	}
-	return b.String()
-}
-
-// consentToLose answers the question of a restore or a recovery. Neither --yes nor --yes-outage does.
-func (f operationFlags) consentToLose(cluster *inventory.Cluster, instead string) consent {
-	return consent{given: len(f.lose) > 0, flag: "--" + loseFlag + " " + cluster.Name, instead: instead}
-}
-
-// askCopy asks what a restore on other hosts is. Any other answer ends the command.
-func (d *dialog) askCopy(ctx context.Context, cluster *inventory.Cluster, cause string) (isCopy bool, _ error) {
-	open := d.app.risks.open(cluster.Name)
-	fmt.Fprint(d.app.err, d.app.advice.Complete(question.CopyOrReplacement(cluster, cause).With(open).Text()))
-	typed, err := d.app.readLine(ctx, "Copy, or replacement? For a copy, type copy. Type the name of the cluster to replace it: ")
-	switch {
-	case err != nil:
-		return false, err
-	case strings.EqualFold(typed, "copy"):
-		return true, nil
-	case typed == cluster.Name, strings.EqualFold(typed, "replacement"):
-		d.app.risks.answer(open)
-		return false, nil
-	}
-	return false, provision.ErrDeclined
+	return cmp.Or(err, errortext.ControlPlane(report))
 }

@@ -1,4 +1,4 @@
-package main
+package backup
 
 import (
 	"context"
@@ -14,14 +14,26 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/backups"
+	"muster/cmd/muster/internal/cli"
+	"muster/cmd/muster/internal/fleet"
+	"muster/cmd/muster/internal/operation"
+	"muster/cmd/muster/internal/ui/textfmt"
+	"muster/cmd/muster/internal/ui/view"
 	"muster/provision"
 	"muster/provision/hint"
 	"muster/provision/inventory"
 )
 
-func newBackupVerifyCommand(a *app) *cobra.Command {
-	var source backups.Source
-	var flags operationFlags
+// verifyOptions has the flags of muster backup verify, and what it works with.
+type verifyOptions struct {
+	fleet *fleet.Runner
+
+	source backups.Source
+	flags  operation.Flags
+}
+
+func newVerifyCommand(factory *cli.Factory) *cobra.Command {
+	o := &verifyOptions{fleet: factory.Fleet}
 	cmd := &cobra.Command{
 		Use:     "verify [FILE|LOCATION]",
 		Short:   "restore a backup on this machine, and compare it with the cluster",
@@ -41,63 +53,65 @@ If Kubernetes has encrypted values, verify decrypts them with the keys that appl
 macOS has no simulated hosts. There verify loads the backup with the storage library of
 etcd instead, and compares the hash in the same way.`,
 		Args: cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				source.File = args[0]
-			}
-			r := routine{flags: flags, options: []inventory.Option{inventory.WithoutSSH()}, forOne: source.File}
-			if source.History != "" {
-				r.forOne = "--history"
-			}
-			r.flags.concurrency = 1 // each cluster needs memory and disk space of this machine
-			r.run = func(ctx context.Context, a *app, c *inventory.Cluster) error {
-				return a.verifyBackup(ctx, c, flags, source)
-			}
-			return a.runRoutine(cmd.Context(), r)
-		},
+		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd.Context(), args) },
 	}
-	cmd.Flags().StringVar(&flags.binaryDir, "binary-dir", "", "restore with musterd-linux-ARCH from this directory")
-	cmd.Flags().StringVar(&source.History, "history", "", historyUsage)
-	cmd.Flags().StringVar(&source.Identity, "identity", "", identityUsage)
+	cmd.Flags().StringVar(&o.flags.BinaryDir, "binary-dir", "", "restore with musterd-linux-ARCH from this directory")
+	cmd.Flags().StringVar(&o.source.History, "history", "", cli.HistoryUsage)
+	cmd.Flags().StringVar(&o.source.Identity, "identity", "", cli.IdentityUsage)
 	return cmd
 }
 
-func (a *app) verifyBackup(ctx context.Context, cluster *inventory.Cluster, flags operationFlags, source backups.Source) error {
-	o := a.options(ctx, flags, nil)
-	choice, err := source.OrNewest(ctx, cluster, o)
+func (o *verifyOptions) run(ctx context.Context, args []string) error {
+	if len(args) > 0 {
+		o.source.File = args[0]
+	}
+	r := fleet.Routine{Flags: o.flags, Options: []inventory.Option{inventory.WithoutSSH()}, ForOne: o.source.File}
+	if o.source.History != "" {
+		r.ForOne = "--history"
+	}
+	r.Flags.Concurrency = 1 // each cluster needs memory and disk space of this machine
+	r.Run = o.runOne
+	return o.fleet.Run(ctx, r)
+}
+
+func (o *verifyOptions) runOne(ctx context.Context, worker *fleet.Worker, cluster *inventory.Cluster) error {
+	opts := worker.Runner.Options(ctx, o.flags, nil)
+	choice, err := o.source.OrNewest(ctx, cluster, opts)
 	for _, note := range choice.Notes {
-		fmt.Fprintln(a.err, note)
+		fmt.Fprintln(worker.IO.Err, note)
 	}
 	if err != nil {
 		return err
 	}
-	err = a.verifyChosen(ctx, cluster, o, choice.Source)
+	err = o.verifyChosen(ctx, worker, cluster, opts, choice.Source)
 	if choice.Failure != nil {
 		return errors.Join(err, fmt.Errorf("the backup location was not verified: %w", choice.Failure))
 	}
 	return err
 }
 
-func (a *app) verifyChosen(ctx context.Context, cluster *inventory.Cluster, o provision.Options, source backups.Source) error {
-	backup, err := source.OpenReplacing(ctx, cluster, o)
-	printLastWrite(a.err, source, backup.State)
+func (o *verifyOptions) verifyChosen(
+	ctx context.Context, worker *fleet.Worker, cluster *inventory.Cluster, opts provision.Options, source backups.Source,
+) error {
+	backup, err := source.OpenReplacing(ctx, cluster, opts)
+	view.PrintLastWrite(worker.IO.Err, source, backup.State)
 	if err != nil {
 		return err
 	}
 	defer backup.Close()
-	result, err := backups.Verify(ctx, cluster, o, backup, runtime.GOOS)
+	result, err := backups.Verify(ctx, cluster, opts, backup, runtime.GOOS)
 	if err != nil {
 		return err
 	}
-	if result.Judge(ctx, cluster, o, source, backup); ctx.Err() != nil {
+	if result.Judge(ctx, cluster, opts, source, backup); ctx.Err() != nil {
 		return ctx.Err()
 	}
 	if !result.Compared {
-		a.reservation = "the keys were not compared"
+		worker.Reservation = "the keys were not compared"
 	}
-	completeFindings(a.advice, result.Findings)
+	view.CompleteFindings(worker.IO.Advice, result.Findings)
 	var warning, lack string
-	switch result.MissingKeys, lack, err = provision.UnsavedKeys(ctx, cluster, a.certificates(ctx, cluster), backup.File); {
+	switch result.MissingKeys, lack, err = provision.UnsavedKeys(ctx, cluster, worker.Runner.Certificates(ctx, cluster), backup.File); {
 	case err != nil:
 		result.KeysUnchecked = err.Error()
 		warning = "warning: it is not known whether the encryption keys of the backup are saved: " + err.Error() + "\n"
@@ -105,20 +119,20 @@ func (a *app) verifyChosen(ctx context.Context, cluster *inventory.Cluster, o pr
 			warning += "hint: " + fix + "\n"
 		}
 	case slices.ContainsFunc(result.MissingKeys, func(k provision.MissingKey) bool { return k.Shadowed == 0 }):
-		warning = a.advice.Complete("warning: " + lack +
+		warning = worker.IO.Advice.Complete("warning: " + lack +
 			"\nhint: keep the EncryptionConfiguration of that time; muster apply saves the present one\n")
 	case len(result.MissingKeys) > 0:
-		warning = a.advice.Complete("warning: " + lack + "\n")
+		warning = worker.IO.Advice.Complete("warning: " + lack + "\n")
 	}
-	err = a.print.Line(result, func(w io.Writer) {
+	err = worker.IO.Print.Line(result, func(w io.Writer) {
 		printVerification(w, result)
 		fmt.Fprint(w, warning)
 	})
 	if err == nil && result.Late && cluster.SendsSnapshots() {
-		return a.withFirstFix(errors.New("the backup location has no recent snapshot"), result.Findings)
+		return worker.Errors.WithFirstFix(errors.New("the backup location has no recent snapshot"), result.Findings)
 	}
 	if err == nil && result.Late {
-		return a.withFirstFix(errors.New("the continuous backup has stopped"), result.Findings)
+		return worker.Errors.WithFirstFix(errors.New("the continuous backup has stopped"), result.Findings)
 	}
 	return err
 }
@@ -133,13 +147,13 @@ func printVerification(w io.Writer, v *backups.Verification) {
 	case v.Unreached != "":
 		state = "no member answers, so the keys were not compared"
 	}
-	fmt.Fprintf(w, "%s can be restored: revision %d, %s; %s\n", v.File, v.Revision, count(v.Keys, "key"), state)
+	fmt.Fprintf(w, "%s can be restored: revision %d, %s; %s\n", v.File, v.Revision, textfmt.Count(v.Keys, "key"), state)
 	if !v.Time.IsZero() {
 		age := strings.TrimSpace(humanize.RelTime(time.Now().Add(-max(time.Second, time.Since(v.Time))), time.Now(), "", ""))
-		fmt.Fprintf(w, "that state is %s old, and has no write after %s\n", age, v.Time.Local().Format(timeFormat))
+		fmt.Fprintf(w, "that state is %s old, and has no write after %s\n", age, v.Time.Local().Format(backups.TimeFormat))
 	}
 	if v.LateUnknown != "" {
 		fmt.Fprintf(w, "warning: it is not known whether the backup is late: %s\n", v.LateUnknown)
 	}
-	printFindings(w, "%s\n  fix: %s\n", v.Findings)
+	view.PrintFindings(w, "%s\n  fix: %s\n", v.Findings)
 }

@@ -1,7 +1,8 @@
-package main
+package certs
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -13,11 +14,23 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/certificates"
+	"muster/cmd/muster/internal/cli"
+	"muster/cmd/muster/internal/fleet"
+	"muster/cmd/muster/internal/operation"
+	"muster/cmd/muster/internal/ui/errortext"
+	"muster/cmd/muster/internal/ui/textfmt"
+	"muster/cmd/muster/internal/ui/view"
 	"muster/provision"
 	"muster/provision/inventory"
 )
 
-func newCertsCheckCommand(c certs) *cobra.Command {
+// checkOptions has what muster certs check works with.
+type checkOptions struct {
+	fleet *fleet.Runner
+}
+
+func newCheckCommand(factory *cli.Factory) *cobra.Command {
+	o := &checkOptions{fleet: factory.Fleet}
 	return &cobra.Command{
 		Use:     "check",
 		Short:   "check every certificate in the certificate directory, on the hosts and in use",
@@ -26,20 +39,22 @@ func newCertsCheckCommand(c certs) *cobra.Command {
 and as served on every port of every member. It prints all problems. -o wide, or
 a pipe, adds the subject, the issuer and the expiry date of each certificate. It
 changes nothing. The exit code is 1 if there is a problem.`,
-		Args: noArguments,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.runRoutine(cmd.Context(), routine{run: checkCertificates})
-		},
+		Args: cli.NoArguments,
+		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context()) },
 	}
 }
 
-func checkCertificates(ctx context.Context, a *app, cluster *inventory.Cluster) error {
-	check, err := provision.CheckCertificates(ctx, cluster, a.options(ctx, operationFlags{}, nil))
+func (o *checkOptions) run(ctx context.Context) error {
+	return o.fleet.Run(ctx, fleet.Routine{Run: checkCertificates})
+}
+
+func checkCertificates(ctx context.Context, worker *fleet.Worker, cluster *inventory.Cluster) error {
+	check, err := provision.CheckCertificates(ctx, cluster, worker.Runner.Options(ctx, operation.Flags{}, nil))
 	if err != nil {
 		return err
 	}
-	if err := a.print.Document(check, func(w io.Writer) {
-		if a.brief(a.out) {
+	if err := worker.IO.Print.Document(check, func(w io.Writer) {
+		if worker.IO.Brief(worker.IO.Out) {
 			printBriefCertificates(w, check)
 		} else {
 			printCertificates(w, check)
@@ -67,7 +82,7 @@ func isOnlyUnread(check *provision.CertificateCheck) bool {
 // below.
 func printCertificates(w io.Writer, check *provision.CertificateCheck) {
 	fmt.Fprintf(w, "cluster %s, the CA key is %s\n\n", check.Cluster, caKeyText(check.CAKey))
-	t := newTable("ROLE", "HOST", "SERIAL", "SUBJECT", "ISSUER", "EXPIRES", "DAYS", "WHERE", "STATE", "NAMES")
+	t := textfmt.NewTable("ROLE", "HOST", "SERIAL", "SUBJECT", "ISSUER", "EXPIRES", "DAYS", "WHERE", "STATE", "NAMES")
 	t.SetColumnConfigs([]table.ColumnConfig{{Name: "DAYS", Align: text.AlignRight, AlignHeader: text.AlignRight}})
 	for _, group := range certificates.Grouped(check.Certificates) {
 		first := group[0]
@@ -79,10 +94,11 @@ func printCertificates(w io.Writer, check *provision.CertificateCheck) {
 		if slices.ContainsFunc(group, func(one provision.FoundCertificate) bool { return len(one.Problems) > 0 }) {
 			state = "see below"
 		}
-		t.AppendRow(table.Row{string(first.Role), orDash(first.Host), orDash(fmt.Sprintf("%.8s", first.Serial)),
-			orDash(first.Subject), orDash(first.Issuer), expires, days, places(group), state, orDash(strings.Join(first.SANs, " "))})
+		t.AppendRow(table.Row{string(first.Role), textfmt.OrDash(first.Host), textfmt.OrDash(fmt.Sprintf("%.8s", first.Serial)),
+			textfmt.OrDash(first.Subject), textfmt.OrDash(first.Issuer), expires, days, view.CertificatePlaces(group), state,
+			textfmt.OrDash(strings.Join(first.SANs, " "))})
 	}
-	printTable(w, t)
+	textfmt.PrintTable(w, t)
 	for _, p := range certificateProblems(check) {
 		fmt.Fprintln(w, p)
 	}
@@ -91,11 +107,11 @@ func printCertificates(w io.Writer, check *provision.CertificateCheck) {
 // printBriefCertificates is for a terminal, on which the table would fold.
 func printBriefCertificates(w io.Writer, check *provision.CertificateCheck) {
 	problems := certificateProblems(check)
-	all := count(len(certificates.Grouped(check.Certificates)), "certificate")
+	all := textfmt.Count(len(certificates.Grouped(check.Certificates)), "certificate")
 	if len(problems) == 0 {
 		fmt.Fprintf(w, "%s: all %s are in order\n", check.Cluster, all)
 	} else {
-		fmt.Fprintf(w, "%s: %s in %s\n", check.Cluster, count(len(problems), "problem"), all)
+		fmt.Fprintf(w, "%s: %s in %s\n", check.Cluster, textfmt.Count(len(problems), "problem"), all)
 	}
 	for _, p := range problems {
 		fmt.Fprintf(w, "\nproblem: %s\n", p)
@@ -104,7 +120,7 @@ func printBriefCertificates(w io.Writer, check *provision.CertificateCheck) {
 	dated := slices.DeleteFunc(slices.Clone(check.Certificates), func(c provision.FoundCertificate) bool { return c.NotAfter.IsZero() })
 	if len(dated) > 0 {
 		first := slices.MinFunc(dated, func(a, b provision.FoundCertificate) int { return a.NotAfter.Compare(b.NotAfter) })
-		fmt.Fprintf(w, "first expiry: %s\n", expires(first.NotAfter, time.Now()))
+		fmt.Fprintf(w, "first expiry: %s\n", textfmt.Expires(first.NotAfter, time.Now()))
 	}
 	fmt.Fprintf(w, "the CA key is %s; -o wide lists each certificate\n", caKeyText(check.CAKey))
 }
@@ -130,30 +146,6 @@ func caKeyText(state string) string {
 	return state
 }
 
-// places summarizes the locations of one certificate.
-func places(group []provision.FoundCertificate) string {
-	var names []string
-	hosts := map[string]bool{}
-	served := false
-	for _, c := range group {
-		switch c.Place {
-		case provision.PlaceWorkstation:
-			names = append(names, "workstation")
-		case provision.PlaceHost:
-			hosts[c.On] = true
-		case provision.PlaceServed:
-			served = true
-		}
-	}
-	if len(hosts) > 0 {
-		names = append(names, count(len(hosts), "host"))
-	}
-	if served {
-		names = append(names, "in use")
-	}
-	return strings.Join(names, ", ")
-}
-
 func where(c provision.FoundCertificate) string {
 	switch c.Place {
 	case provision.PlaceHost:
@@ -163,3 +155,9 @@ func where(c provision.FoundCertificate) string {
 	}
 	return c.Path
 }
+
+// These errors make certs check exit with 1, after the problems were printed.
+var (
+	errCertificates       = errortext.Answered(errors.New("some certificates have problems"))
+	errCertificatesUnread = errortext.Answered(errors.New("some certificates could not be checked"))
+)

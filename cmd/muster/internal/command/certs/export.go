@@ -1,4 +1,4 @@
-package main
+package certs
 
 import (
 	"context"
@@ -10,15 +10,29 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/certificates"
+	"muster/cmd/muster/internal/cli"
+	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/operation"
+	"muster/cmd/muster/internal/ui/terminal"
 	"muster/cmd/muster/internal/usage"
 	"muster/pki"
 	"muster/provision"
 	"muster/provision/inventory"
 )
 
-func newCertsExportCommand(c certs) *cobra.Command {
-	var purpose, client string
-	var nameless bool
+// exportOptions has the flags of muster certs export, and what it works with.
+type exportOptions struct {
+	io        *terminal.Streams
+	inventory *inventories.Loader
+	runner    *operation.Runner
+
+	purpose  string
+	client   string
+	nameless bool
+}
+
+func newExportCommand(factory *cli.Factory) *cobra.Command {
+	o := &exportOptions{io: factory.IO, inventory: factory.Inventory, runner: factory.Runner}
 	cmd := &cobra.Command{
 		Use:     "export DIR|-",
 		Short:   "export the files that a client of the cluster needs",
@@ -44,62 +58,62 @@ of another CA.
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.export(cmd.Context(), purpose, client, args[0], nameless)
+			return o.run(cmd.Context(), args[0])
 		},
 	}
-	cmd.Flags().StringVar(&purpose, "for", "", "export for "+kubeAPIServer+" or "+controlPlane)
-	cmd.Flags().StringVar(&client, "client", "", "export for another client with this name")
-	cmd.Flags().BoolVar(&nameless, "no-common-name", false,
+	cmd.Flags().StringVar(&o.purpose, "for", "", "export for "+ForKubeAPIServer+" or "+ForControlPlane)
+	cmd.Flags().StringVar(&o.client, "client", "", "export for another client with this name")
+	cmd.Flags().BoolVar(&o.nameless, "no-common-name", false,
 		"with --client, omit the common name, for a client of the JSON API that logs in with a password")
 	return cmd
 }
 
-func (c certs) export(ctx context.Context, purpose, client, to string, nameless bool) error {
+func (o *exportOptions) run(ctx context.Context, to string) error {
 	switch {
-	case nameless && client == "":
+	case o.nameless && o.client == "":
 		return usage.Error(errors.New("--no-common-name needs --client"), "add --client NAME, which names the files")
-	case (purpose == "") == (client == ""):
-		return usage.Error(errors.New("export needs either --for or --client"), "pass either --for "+kubeAPIServer+" or --client NAME")
-	case purpose != "" && purpose != kubeAPIServer && purpose != controlPlane:
-		return usage.Error(fmt.Errorf("invalid --for %q", purpose),
-			"use --for "+kubeAPIServer+" or "+controlPlane+", or --client NAME for another client")
+	case (o.purpose == "") == (o.client == ""):
+		return usage.Error(errors.New("export needs either --for or --client"), "pass either --for "+ForKubeAPIServer+" or --client NAME")
+	case o.purpose != "" && o.purpose != ForKubeAPIServer && o.purpose != ForControlPlane:
+		return usage.Error(fmt.Errorf("invalid --for %q", o.purpose),
+			"use --for "+ForKubeAPIServer+" or "+ForControlPlane+", or --client NAME for another client")
 	}
-	if to == standardInput && isTerminal(c.out) {
+	if to == inventories.StandardInput && terminal.IsTerminal(o.io.Out) {
 		return usage.Error(errors.New("refusing to write a tar archive with a private key to a terminal"),
 			"pass a directory, or redirect the output")
 	}
-	cluster, err := c.loadInventory(inventory.WithoutSSH())
+	cluster, err := o.inventory.Load(inventory.WithoutSSH())
 	if err != nil {
 		return err
 	}
-	store := c.certificates(ctx, cluster)
+	store := o.runner.Certificates(ctx, cluster)
 	var files []pki.File
-	if purpose == controlPlane {
-		if files, err = provision.SavedKeys(cluster, store); err == nil && to != standardInput {
+	if o.purpose == ForControlPlane {
+		if files, err = provision.SavedKeys(cluster, store); err == nil && to != inventories.StandardInput {
 			err = certificates.NewDirectory(to)
 		}
 	} else {
-		files, err = certificates.ClientFiles(ctx, cluster, store, client, nameless)
+		files, err = certificates.ClientFiles(ctx, cluster, store, o.client, o.nameless)
 	}
 	if err != nil {
 		return err
 	}
 	if warning := provision.SavedKeysWarning(files); warning != "" {
-		fmt.Fprintln(c.err, "warning: "+warning)
+		fmt.Fprintln(o.io.Err, "warning: "+warning)
 	}
 	var changed []string
-	if to == standardInput {
-		err = certificates.WriteTar(raw(c.out), files)
+	if to == inventories.StandardInput {
+		err = certificates.WriteTar(terminal.Raw(o.io.Out), files)
 	} else if changed, err = store.Export(to, files); err != nil {
 		err = fmt.Errorf("export to %s: %w", to, err)
 	}
-	if err == nil && purpose != controlPlane {
-		c.noteCopy(ctx, store, files, certificates.Destination(to, client, nameless))
+	if err == nil && o.purpose != ForControlPlane {
+		certificates.NoteCopy(ctx, o.io.Err, store, files, certificates.Destination(to, o.client, o.nameless))
 	}
-	if err != nil || to == standardInput {
+	if err != nil || to == inventories.StandardInput {
 		return err
 	}
-	return c.print.Line(map[string]any{"directory": to, "changed": append([]string{}, changed...)}, func(w io.Writer) {
+	return o.io.Print.Line(map[string]any{"directory": to, "changed": append([]string{}, changed...)}, func(w io.Writer) {
 		if len(changed) == 0 {
 			fmt.Fprintf(w, "%s is up to date\n", to)
 			return
@@ -108,9 +122,8 @@ func (c certs) export(ctx context.Context, purpose, client, to string, nameless 
 	})
 }
 
-// noteCopy only warns of a failure, because the files are written.
-func (a *app) noteCopy(ctx context.Context, store *pki.Store, files []pki.File, to pki.Destination) {
-	if err := store.NoteCopy(ctx, files, to); err != nil {
-		fmt.Fprintf(a.err, "warning: muster cannot tell you when these files expire: %v\n", err)
-	}
-}
+// ForKubeAPIServer is the only value of --for.
+const ForKubeAPIServer = "kube-apiserver"
+
+// ForControlPlane is the value of --for that exports the saved keys of Kubernetes.
+const ForControlPlane = "control-plane"

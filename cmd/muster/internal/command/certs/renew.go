@@ -1,4 +1,4 @@
-package main
+package certs
 
 import (
 	"cmp"
@@ -9,15 +9,28 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/cli"
+	"muster/cmd/muster/internal/fleet"
 	"muster/cmd/muster/internal/hostname"
+	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/operation"
+	"muster/cmd/muster/internal/ui/errortext"
+	"muster/cmd/muster/internal/ui/progress"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/inventory"
 )
 
-func newCertsRenewCommand(c certs) *cobra.Command {
-	var flags operationFlags
-	var which provision.Renewal
+// renewOptions has the flags of muster certs renew, and what it works with.
+type renewOptions struct {
+	fleet *fleet.Runner
+
+	flags operation.Flags
+	which provision.Renewal
+}
+
+func newRenewCommand(factory *cli.Factory) *cobra.Command {
+	o := &renewOptions{fleet: factory.Fleet}
 	cmd := &cobra.Command{
 		Use:     "renew",
 		Short:   "renew certificates without downtime",
@@ -40,35 +53,36 @@ the certificate of a client needs a person, or a hook fails.
 
 renew does not reach the files that certs export and monitoring have written. It
 warns when one is due, with the command that writes it again.`,
-		Args: noArguments,
-		RunE: func(cmd *cobra.Command, _ []string) error { return c.renew(cmd.Context(), flags, which) },
+		Args: cli.NoArguments,
+		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context()) },
 	}
-	certsFlags(cmd, &flags)
-	quietFlag(cmd, &flags)
-	flags.addAllowProblems(cmd)
-	flags.addRisks(cmd.Flags())
-	cmd.Flags().BoolVar(&which.All, "all", false, "renew every certificate")
-	cmd.Flags().StringVar(&which.Host, "host", "", "renew only the certificates of this host")
-	lifetimeVar(cmd.Flags(), &which.Within, "within", "renew certificates that expire within this time, for example 60d")
+	operation.AddWaitFlags(cmd, &o.flags)
+	operation.AddQuietFlag(cmd, &o.flags)
+	o.flags.AddAllowProblems(cmd)
+	o.flags.AddRisks(cmd.Flags())
+	cmd.Flags().BoolVar(&o.which.All, "all", false, "renew every certificate")
+	cmd.Flags().StringVar(&o.which.Host, "host", "", "renew only the certificates of this host")
+	lifetimeVar(cmd.Flags(), &o.which.Within, "within", "renew certificates that expire within this time, for example 60d")
 	cmd.MarkFlagsMutuallyExclusive("all", "within")
 	return cmd
 }
 
-func (c certs) renew(ctx context.Context, flags operationFlags, which provision.Renewal) error {
-	if err := flags.check(); err != nil {
+func (o *renewOptions) run(ctx context.Context) error {
+	if err := o.flags.Check(); err != nil {
 		return err
 	}
-	r := routine{flags: flags, sharesCertificates: true, run: func(ctx context.Context, a *app, cluster *inventory.Cluster) error {
-		return certs{a}.renewOne(ctx, cluster, flags, which)
-	}}
-	if which.Host != "" {
-		r.forOne = "--host"
+	r := fleet.Routine{Flags: o.flags, SharesCertificates: true,
+		Run: func(ctx context.Context, worker *fleet.Worker, cluster *inventory.Cluster) error {
+			return o.runOne(ctx, worker, cluster, o.which)
+		}}
+	if o.which.Host != "" {
+		r.ForOne = "--host"
 	}
-	return c.runRoutine(ctx, r)
+	return o.fleet.Run(ctx, r)
 }
 
-func (c certs) renewOne(ctx context.Context, cluster *inventory.Cluster, flags operationFlags, which provision.Renewal) error {
-	names := hostNames(cluster)
+func (o *renewOptions) runOne(ctx context.Context, worker *fleet.Worker, cluster *inventory.Cluster, which provision.Renewal) error {
+	names := inventories.HostNames(cluster)
 	which.Host = hostname.Of(which.Host, cluster)
 	if which.Host != "" && !slices.Contains(names, which.Host) {
 		return usage.Error(fmt.Errorf("the inventory has no host %q", which.Host), "choose one of: "+strings.Join(names, ", "))
@@ -76,27 +90,27 @@ func (c certs) renewOne(ctx context.Context, cluster *inventory.Cluster, flags o
 	if which.Host != "" && which.Within == 0 {
 		which.All = true
 	}
-	r := c.newJobReporter(flags, names)
-	shown := reporterFunc(func(e provision.Event) {
-		if !e.Detail || !c.brief(c.err) {
+	r := worker.Runner.Progress.StartJob(o.flags.Quiet, names)
+	shown := progress.Func(func(e provision.Event) {
+		if !e.Detail || !worker.IO.Brief(worker.IO.Err) {
 			r.Report(e)
 		}
 	})
-	report, err := provision.RenewCertificates(ctx, cluster, c.options(ctx, flags, shown), which)
-	r.stop(err == nil)
+	report, err := provision.RenewCertificates(ctx, cluster, worker.Runner.Options(ctx, o.flags, shown), which)
+	r.Stop(err == nil)
 	if err != nil {
-		return c.explain(err)
+		return worker.Errors.Explain(err)
 	}
-	remaining := c.risks.checkAtEnd(flags)
-	if !flags.problemsOK {
-		remaining = cmp.Or(remainingError(len(report.Remaining)), remaining)
+	remaining := worker.Runner.Risks.CheckAtEnd(o.flags)
+	if !o.flags.AllowProblems {
+		remaining = cmp.Or(errortext.Remaining(len(report.Remaining)), remaining)
 	}
-	if job, quiet := r.(*jobReporter); quiet {
-		return cmp.Or(remaining, job.result())
+	if job, quiet := r.(*progress.Job); quiet {
+		return cmp.Or(remaining, job.Result())
 	}
 	report.Remaining = nil // the renewal has reported them
-	if report.Changes == 0 && c.brief(c.out) {
-		fmt.Fprintln(c.out, c.advice.Complete("no certificate was renewed; muster certs check shows when they expire"))
+	if report.Changes == 0 && worker.IO.Brief(worker.IO.Out) {
+		fmt.Fprintln(worker.IO.Out, worker.IO.Advice.Complete("no certificate was renewed; muster certs check shows when they expire"))
 	}
-	return cmp.Or(c.done(cluster, report), remaining)
+	return cmp.Or(printResult(worker.IO, worker.Prompt, cluster, report), remaining)
 }

@@ -1,4 +1,4 @@
-package main
+package certs
 
 import (
 	"context"
@@ -9,9 +9,16 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/certificates"
+	"muster/cmd/muster/internal/cli"
 	"muster/cmd/muster/internal/hostname"
+	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/operation"
+	"muster/cmd/muster/internal/ui/errortext"
 	"muster/cmd/muster/internal/ui/output"
+	"muster/cmd/muster/internal/ui/progress"
+	"muster/cmd/muster/internal/ui/prompt"
 	"muster/cmd/muster/internal/ui/question"
+	"muster/cmd/muster/internal/ui/terminal"
 	"muster/cmd/muster/internal/usage"
 	"muster/pki"
 	"muster/provision"
@@ -23,10 +30,25 @@ func phaseNames() map[string]pki.Phase {
 	return map[string]pki.Phase{"trust": pki.Trusting, "issue": pki.Issuing, "drop": pki.Dropping}
 }
 
-func newCertsRotateCommand(c certs) *cobra.Command {
-	var flags operationFlags
-	var until string
-	var prepared []string
+// rotateOptions has the flags of muster certs rotate-ca, and what it works with.
+type rotateOptions struct {
+	io        *terminal.Streams
+	prompt    *prompt.Prompter
+	errors    *errortext.Printer
+	inventory *inventories.Loader
+	runner    *operation.Runner
+
+	flags    operation.Flags
+	until    string
+	prepared []string
+
+	// run sets these.
+	clusters []*inventory.Cluster
+	options  provision.Options
+}
+
+func newRotateCommand(factory *cli.Factory) *cobra.Command {
+	o := &rotateOptions{io: factory.IO, prompt: factory.Prompt, errors: factory.Errors, inventory: factory.Inventory, runner: factory.Runner}
 	cmd := &cobra.Command{
 		Use:     "rotate-ca",
 		Short:   "replace the CA without downtime",
@@ -61,126 +83,117 @@ Prepare that one yourself, and name its machine with --prepared.
 Clusters in one file that share a pki.dir go through each phase together.
 
 The old CA key is not needed: use rotate-ca also if it is lost.`,
-		Args: noArguments,
-		RunE: func(cmd *cobra.Command, _ []string) error { return c.rotate(cmd.Context(), flags, until, prepared) },
+		Args: cli.NoArguments,
+		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context()) },
 	}
-	certsFlags(cmd, &flags)
-	cmd.Flags().StringVar(&until, "until", "", "end after this phase: trust, issue or drop")
-	cmd.Flags().StringSliceVar(&prepared, "prepared", nil,
+	operation.AddWaitFlags(cmd, &o.flags)
+	cmd.Flags().StringVar(&o.until, "until", "", "end after this phase: trust, issue or drop")
+	cmd.Flags().StringSliceVar(&o.prepared, "prepared", nil,
 		"`names` of clients, and of machines whose kube-apiserver muster cannot verify, that you have prepared for the next phase")
-	cmd.Flags().BoolVarP(&flags.yes, "yes", "y", false, "skip the confirmations before the phases")
-	flags.addOutage(cmd.Flags(), nothingMore)
-	flags.addRisks(cmd.Flags())
+	cmd.Flags().BoolVarP(&o.flags.Yes, "yes", "y", false, "skip the confirmations before the phases")
+	o.flags.AddOutage(cmd.Flags(), operation.NothingMore)
+	o.flags.AddRisks(cmd.Flags())
 	return cmd
 }
 
-func (c certs) rotate(ctx context.Context, flags operationFlags, until string, prepared []string) error {
-	if err := flags.check(); err != nil {
+func (o *rotateOptions) run(ctx context.Context) error {
+	if err := o.flags.Check(); err != nil {
 		return err
 	}
-	last, known := phaseNames()[until]
-	if until != "" && !known {
-		return usage.Error(fmt.Errorf("invalid --until %q", until), "use trust, issue or drop")
+	last, known := phaseNames()[o.until]
+	if o.until != "" && !known {
+		return usage.Error(fmt.Errorf("invalid --until %q", o.until), "use trust, issue or drop")
 	}
-	if until == "" && !flags.agreed() && !c.canPrompt() {
-		return usage.Error(errNoTerminal, "run it on a terminal, or pass --yes, or --until trust to end before other clients are affected")
+	if o.until == "" && !o.flags.Agreed() && !o.prompt.CanPrompt() {
+		return usage.Error(prompt.ErrNoTerminal, "run it on a terminal, or pass --yes, or --until trust to end before other clients are affected")
 	}
-	clusters, err := c.loadInventories()
+	clusters, err := o.inventory.LoadAll()
 	if err != nil {
 		return err
 	}
 	if err := certificates.CheckSharedCA(clusters); err != nil {
 		return err
 	}
-	if err := flags.checkNames(clusters...); err != nil {
+	if err := o.flags.CheckNames(clusters...); err != nil {
 		return err
 	}
-	r := rotation{certs: c, flags: flags, clusters: clusters, prepared: prepared}
-	r.options = c.options(ctx, flags, nil) // shared, to ask for a passphrase only once
-	r.options.Prepared = hostname.OfEach(prepared, clusters...)
-	r.options.AskKubernetes = c.output == outputText
-	if !flags.agreed() {
-		return r.runAsking(ctx, last)
+	o.clusters = clusters
+	o.options = o.runner.Options(ctx, o.flags, nil) // shared, to ask for a passphrase only once
+	o.options.Prepared = hostname.OfEach(o.prepared, clusters...)
+	o.options.AskKubernetes = o.io.Format == output.Plain
+	if !o.flags.Agreed() {
+		return o.runAsking(ctx, last)
 	}
-	if err := r.runTo(ctx, last); err != nil {
+	if err := o.runTo(ctx, last); err != nil {
 		return err
 	}
-	return c.risks.checkAtEnd(flags)
-}
-
-// rotation is one run of rotate-ca.
-type rotation struct {
-	certs
-	flags    operationFlags
-	clusters []*inventory.Cluster
-	prepared []string
-	options  provision.Options
+	return o.runner.Risks.CheckAtEnd(o.flags)
 }
 
 // runTo goes to the end of a phase, or without one to the end, and says what is to do then.
-func (r rotation) runTo(ctx context.Context, last pki.Phase) error {
-	phase, err := r.show(ctx, last)
+func (o *rotateOptions) runTo(ctx context.Context, last pki.Phase) error {
+	phase, err := o.show(ctx, last)
 	if err == nil && (last == "" || phase == last) { // else an earlier run has printed it
-		r.advise(phase)
+		o.advise(phase)
 	}
 	return err
 }
 
-func (r rotation) advise(ended pki.Phase) {
-	advice := afterPhase(r.clusters, ended)
-	if len(r.prepared) > 0 && ended == pki.Issuing {
-		advice = strings.ReplaceAll(advice, "muster certs rotate-ca", "muster certs rotate-ca --yes --prepared "+strings.Join(r.prepared, ","))
+func (o *rotateOptions) advise(ended pki.Phase) {
+	advice := afterPhase(o.clusters, ended)
+	if len(o.prepared) > 0 && ended == pki.Issuing {
+		advice = strings.ReplaceAll(advice, "muster certs rotate-ca", "muster certs rotate-ca --yes --prepared "+strings.Join(o.prepared, ","))
 	}
-	if advice != "" && r.output != outputJSON {
-		fmt.Fprintf(r.out, "\n%s\n", advice)
+	if advice != "" && o.io.Format != output.JSON {
+		fmt.Fprintf(o.io.Out, "\n%s\n", advice)
 	}
 }
 
 // runAsking asks before each phase that has not begun. With --until, which names the phases, it only asks about a pause.
-func (r rotation) runAsking(ctx context.Context, last pki.Phase) error {
-	state, err := provision.Certificates(r.clusters[0], r.options).Rotation(ctx)
+func (o *rotateOptions) runAsking(ctx context.Context, last pki.Phase) error {
+	state, err := provision.Certificates(o.clusters[0], o.options).Rotation(ctx)
 	if err != nil {
 		return err
 	}
 	phases := []pki.Phase{pki.Trusting, pki.Issuing, pki.Dropping}
-	apiServers := r.countAPIServers(ctx)
+	apiServers := o.countAPIServers(ctx)
 	if last != "" {
 		phases = phases[:slices.Index(phases, last)+1]
 	}
 	for i, next := range phases {
-		form := question.Rotate(r.clusters, next, apiServers)
+		form := question.Rotate(o.clusters, next, apiServers)
 		hasBegun := state.Phase != pki.Settled && !slices.Contains(phases[:i], state.Phase)
 		if hasBegun || (last != "" && !form.Pauses()) {
 			continue
 		}
 		if last == "" && i > 0 { // also if an earlier run has begun that phase, which may not have ended
-			if _, err := r.show(ctx, phases[i-1]); err != nil {
+			if _, err := o.show(ctx, phases[i-1]); err != nil {
 				return err
 			}
-			fmt.Fprintln(r.err)
+			fmt.Fprintln(o.io.Err)
 		}
-		agreed, err := r.ask(ctx, form, r.flags.consent())
+		agreed, err := o.prompt.Ask(ctx, form, o.flags.Consent())
 		switch {
 		case err != nil:
 			return err
 		case !agreed && (last != "" || i == 0):
-			return errDeclined
+			return prompt.ErrDeclined
 		case !agreed:
-			r.advise(phases[i-1])
+			o.advise(phases[i-1])
 			return nil
 		}
 	}
-	return r.runTo(ctx, last)
+	return o.runTo(ctx, last)
 }
 
 // countAPIServers returns how many kube-apiservers work, or may. If that cannot be read, it assumes the worst.
-func (r rotation) countAPIServers(ctx context.Context) (working int) {
-	if question.ControlPlane(r.clusters[0]) == "" {
+func (o *rotateOptions) countAPIServers(ctx context.Context) (working int) {
+	if question.ControlPlane(o.clusters[0]) == "" {
 		return 0
 	}
-	o := r.options
-	o.Quick = true
-	status, err := provision.GetStatus(ctx, r.clusters[0], o)
+	opts := o.options
+	opts.Quick = true
+	status, err := provision.GetStatus(ctx, o.clusters[0], opts)
 	if err != nil {
 		return 1
 	}
@@ -193,33 +206,33 @@ func (r rotation) countAPIServers(ctx context.Context) (working int) {
 }
 
 // show shows the progress and the results of a rotation up to the end of a phase.
-func (r rotation) show(ctx context.Context, stop pki.Phase) (pki.Phase, error) {
-	c, clusters, o := r.certs, r.clusters, r.options
-	d := c.newDialog(hostNames(clusters[0]))
-	d.plans = true // no step confirm starts the display
-	var shown reporter = d
+func (o *rotateOptions) show(ctx context.Context, stop pki.Phase) (pki.Phase, error) {
+	clusters, opts := o.clusters, o.options
+	d := o.runner.NewDialog(inventories.HostNames(clusters[0]))
+	d.Plans = true // no step confirm starts the display
+	var shown progress.Reporter = d
 	if len(clusters) > 1 {
-		shown = c.lineReporter(c.err)
+		shown = o.runner.Progress.Lines(o.io.Err)
 	} else {
-		d.resume()
+		d.Resume()
 	}
-	o.Accept = c.accept(r.flags, d.ask)
+	opts.Accept = o.runner.Risks.Accept(o.flags, d.Ask)
 	reports, err := certificates.RotateUntil(ctx, clusters, stop, func(cluster *inventory.Cluster) provision.Options {
-		o.Reporter = c.reporter(shown)
+		opts.Reporter = o.runner.Progress.WithEvents(shown)
 		if len(clusters) > 1 {
-			o.Reporter = inCluster{cluster.Name, o.Reporter}
+			opts.Reporter = progress.InCluster(cluster.Name, opts.Reporter)
 		}
-		return o
+		return opts
 	})
-	shown.stop(err == nil)
+	shown.Stop(err == nil)
 	if err != nil {
-		return "", c.explain(err)
+		return "", o.errors.Explain(err)
 	}
 	for i, cluster := range clusters {
 		if i > 0 {
-			_ = c.print.Line(nil, output.Textf("\n"))
+			_ = o.io.Print.Line(nil, output.Textf("\n"))
 		}
-		if err := c.done(cluster, reports[i]); err != nil {
+		if err := printResult(o.io, o.prompt, cluster, reports[i]); err != nil {
 			return "", err
 		}
 	}

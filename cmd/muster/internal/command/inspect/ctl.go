@@ -1,4 +1,4 @@
-package main
+package inspect
 
 import (
 	"context"
@@ -14,7 +14,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/certificates"
-	"muster/cmd/muster/internal/tunnel"
+	"muster/cmd/muster/internal/cli"
+	"muster/cmd/muster/internal/command/inspect/tunnel"
+	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/operation"
+	"muster/cmd/muster/internal/ui/errortext"
+	"muster/cmd/muster/internal/ui/paste"
+	"muster/cmd/muster/internal/ui/terminal"
 	"muster/cmd/muster/internal/usage"
 	"muster/pki"
 	"muster/provision"
@@ -22,7 +28,16 @@ import (
 	"muster/provision/inventory"
 )
 
-func newCtlCommand(a *app) *cobra.Command {
+// ctlOptions has what muster ctl works with.
+type ctlOptions struct {
+	io        *terminal.Streams
+	inventory *inventories.Loader
+	runner    *operation.Runner
+}
+
+// NewCtlCommand returns the command muster ctl.
+func NewCtlCommand(factory *cli.Factory) *cobra.Command {
+	o := &ctlOptions{io: factory.IO, inventory: factory.Inventory, runner: factory.Runner}
 	cmd := &cobra.Command{
 		Use:        "ctl -- COMMAND",
 		SuggestFor: []string{"etcdctl", "client"},
@@ -43,7 +58,7 @@ the client.`,
 			}
 			return nil
 		},
-		RunE: func(cmd *cobra.Command, args []string) error { return a.ctl(cmd.Context(), args) },
+		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd.Context(), args) },
 	}
 	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error {
 		return usage.Error(err, "put the command of the client after --: muster ctl -- get --prefix --keys-only /")
@@ -51,12 +66,12 @@ the client.`,
 	return cmd
 }
 
-func (a *app) ctl(ctx context.Context, args []string) error {
-	cluster, err := a.loadInventory(inventory.WithoutSSH())
+func (o *ctlOptions) run(ctx context.Context, args []string) error {
+	cluster, err := o.inventory.Load(inventory.WithoutSSH())
 	if err != nil {
 		return err
 	}
-	store := a.certificates(ctx, cluster)
+	store := o.runner.Certificates(ctx, cluster)
 	key, remove, err := certificates.ClientKeyFile(cluster, store)
 	if err != nil {
 		return err
@@ -66,23 +81,23 @@ func (a *app) ctl(ctx context.Context, args []string) error {
 	defer end()
 	var local tunnel.Local
 	defer local.Close()
-	urls, proxy, err := a.wayToMembers(ctx, cluster, store, args, &local)
+	urls, proxy, err := o.wayToMembers(ctx, cluster, store, args, &local)
 	if err != nil {
 		return err
 	}
-	words := program("musterctl")
+	words := paste.Program("musterctl")
 	if _, err := exec.LookPath(words[0]); err != nil {
 		words = []string{"etcdctl"}
 	}
 	client := exec.CommandContext(ctx, words[0], append(words[1:], args...)...)
 	client.Env = clientEnvironment(append(os.Environ(), proxy...), cluster, urls, key, args)
-	client.Stdin, client.Stdout, client.Stderr = a.in, raw(a.out), raw(a.err)
+	client.Stdin, client.Stdout, client.Stderr = o.io.In, terminal.Raw(o.io.Out), terminal.Raw(o.io.Err)
 	client.Cancel = func() error { return client.Process.Signal(os.Interrupt) }
 	err = client.Run()
 	var failed *exec.ExitError
 	switch {
 	case errors.As(err, &failed) && failed.Exited():
-		return &clientError{failed.ExitCode()}
+		return &errortext.ClientError{Status: failed.ExitCode()}
 	case failed != nil:
 		return endedBySignal(failed)
 	case err != nil:
@@ -94,14 +109,16 @@ func (a *app) ctl(ctx context.Context, args []string) error {
 // endedBySignal is silent, as a shell is, if the reader of a pipe or the operator has had enough.
 func endedBySignal(failed *exec.ExitError) error {
 	if status, _ := failed.Sys().(syscall.WaitStatus); status.Signal() == syscall.SIGPIPE || status.Signal() == syscall.SIGINT {
-		return &clientError{128 + int(status.Signal())}
+		return &errortext.ClientError{Status: 128 + int(status.Signal())}
 	}
 	return fmt.Errorf("run the client: %w", failed)
 }
 
 // wayToMembers returns the endpoints and the proxy variables for the client. A way through SSH lasts
 // until the context ends.
-func (a *app) wayToMembers(ctx context.Context, cluster *inventory.Cluster, store *pki.Store, args []string, local *tunnel.Local) (urls, proxy []string, err error) {
+func (o *ctlOptions) wayToMembers(
+	ctx context.Context, cluster *inventory.Cluster, store *pki.Store, args []string, local *tunnel.Local,
+) (urls, proxy []string, err error) {
 	if urls = clientURLs(cluster); !callsMembers(args, urls) {
 		return urls, nil, nil
 	}
@@ -112,9 +129,9 @@ func (a *app) wayToMembers(ctx context.Context, cluster *inventory.Cluster, stor
 	if config, unusable := etcdclient.TLS(ca, pair); unusable == nil && !tunnel.Needed(ctx, urls, config) {
 		return urls, tunnel.Direct(urls), nil
 	}
-	members, end, err := provision.DialMembers(ctx, cluster, a.options(ctx, operationFlags{}, nil))
+	members, end, err := provision.DialMembers(ctx, cluster, o.runner.Options(ctx, operation.Flags{}, nil))
 	if err != nil { // the client may still get there, for example through a proxy of the user
-		fmt.Fprintf(a.err, "warning: no member answers at its internal address, and SSH fails: %s\n", errorText(err, a.brief(a.err)))
+		fmt.Fprintf(o.io.Err, "warning: no member answers at its internal address, and SSH fails: %s\n", errortext.Of(err, o.io.Brief(o.io.Err)))
 		return urls, nil, nil
 	}
 	context.AfterFunc(ctx, end)
@@ -132,13 +149,6 @@ func callsMembers(args, urls []string) bool {
 	}
 	named := slices.ContainsFunc(urls, func(url string) bool { return strings.Contains(line, strings.TrimPrefix(url, "https://")) })
 	return !slices.Contains(args, "--help") && (named || !strings.Contains(line, "--endpoints"))
-}
-
-// clientError is a failure that the client has reported.
-type clientError struct{ status int }
-
-func (e *clientError) Error() string {
-	return fmt.Sprintf("the client failed with exit status %d", e.status)
 }
 
 // clientEnvironment adds the endpoints and certificates of the cluster to the environment.

@@ -1,4 +1,4 @@
-package main
+package inspect
 
 import (
 	"context"
@@ -13,16 +13,31 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/cli"
+	"muster/cmd/muster/internal/fleet"
+	"muster/cmd/muster/internal/operation"
+	"muster/cmd/muster/internal/ui/errortext"
+	"muster/cmd/muster/internal/ui/progress"
+	"muster/cmd/muster/internal/ui/textfmt"
+	"muster/cmd/muster/internal/ui/view"
 	"muster/provision"
 	"muster/provision/inventory"
 	"muster/provision/onhost/probe"
 )
 
 // errFindings makes doctor exit with 1, after the problems were printed.
-var errFindings = errors.New("doctor found")
+var errFindings = errortext.Answered(errors.New("doctor found"))
 
-func newDoctorCommand(a *app) *cobra.Command {
-	var flags operationFlags
+// doctorOptions has the flags of muster doctor, and what it works with.
+type doctorOptions struct {
+	fleet *fleet.Runner
+
+	flags operation.Flags
+}
+
+// NewDoctorCommand returns the command muster doctor.
+func NewDoctorCommand(factory *cli.Factory) *cobra.Command {
+	o := &doctorOptions{fleet: factory.Fleet}
 	cmd := &cobra.Command{
 		Use:     "doctor",
 		Short:   "find problems with the hosts, their network and the cluster",
@@ -45,30 +60,30 @@ reports:
 It changes nothing. For its measurements it copies musterctl to a temporary
 directory on hosts that do not have it, and removes it afterwards. The exit code
 is 1 if there is a problem, or a warning about the present state of the cluster.`,
-		Args: noArguments,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.runRoutine(cmd.Context(), routine{flags: flags, run: func(ctx context.Context, a *app, c *inventory.Cluster) error {
-				return a.doctor(ctx, c, flags)
-			}})
-		},
+		Args: cli.NoArguments,
+		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context()) },
 	}
-	cmd.Flags().StringVar(&flags.binaryDir, "binary-dir", "", "measure with musterctl-linux-ARCH from this directory")
-	cmd.Flags().StringVar(&flags.etcdPrefix, "etcd-prefix", "", etcdPrefixUsage)
+	cmd.Flags().StringVar(&o.flags.BinaryDir, "binary-dir", "", "measure with musterctl-linux-ARCH from this directory")
+	cmd.Flags().StringVar(&o.flags.EtcdPrefix, "etcd-prefix", "", cli.EtcdPrefixUsage)
 	return cmd
 }
 
-func (a *app) doctor(ctx context.Context, cluster *inventory.Cluster, flags operationFlags) error {
-	checkup, err := provision.Doctor(ctx, cluster, a.options(ctx, flags, &plainReporter{out: a.err}))
+func (o *doctorOptions) run(ctx context.Context) error {
+	return o.fleet.Run(ctx, fleet.Routine{Flags: o.flags, Run: o.runOne})
+}
+
+func (o *doctorOptions) runOne(ctx context.Context, worker *fleet.Worker, cluster *inventory.Cluster) error {
+	checkup, err := provision.Doctor(ctx, cluster, worker.Runner.Options(ctx, o.flags, progress.Plain(worker.IO.Err)))
 	if err != nil {
 		return err
 	}
-	completeFindings(a.advice, checkup.Findings)
-	completeFindings(a.advice, checkup.Warnings)
+	view.CompleteFindings(worker.IO.Advice, checkup.Findings)
+	view.CompleteFindings(worker.IO.Advice, checkup.Warnings)
 	for i, aside := range checkup.Aside {
-		checkup.Aside[i].Delete = a.advice.Complete(aside.Delete)
+		checkup.Aside[i].Delete = worker.IO.Advice.Complete(aside.Delete)
 	}
-	if err := a.print.Document(checkup, func(w io.Writer) {
-		if a.brief(a.out) {
+	if err := worker.IO.Print.Document(checkup, func(w io.Writer) {
+		if worker.IO.Brief(worker.IO.Out) {
 			printBriefCheckup(w, cluster.Name, checkup)
 		} else {
 			printCheckup(w, checkup)
@@ -78,7 +93,7 @@ func (a *app) doctor(ctx context.Context, cluster *inventory.Cluster, flags oper
 	}
 	if len(checkup.Findings) > 0 {
 		counts := strings.TrimPrefix(countCauses(checkup, ""), "no problems, ") // an error does not begin with good news
-		return a.withFirstFix(fmt.Errorf("%w %s", errFindings, counts), checkup.Findings)
+		return worker.Errors.WithFirstFix(fmt.Errorf("%w %s", errFindings, counts), checkup.Findings)
 	}
 	return nil
 }
@@ -86,23 +101,23 @@ func (a *app) doctor(ctx context.Context, cluster *inventory.Cluster, flags oper
 // printBriefCheckup is for a terminal.
 func printBriefCheckup(w io.Writer, cluster string, c *provision.Checkup) {
 	fmt.Fprintf(w, "%s: %s\n\n", cluster, countCauses(c, " found"))
-	printFindings(w, checkupFinding, slices.Concat(c.Findings, c.Warnings))
+	view.PrintFindings(w, checkupFinding, slices.Concat(c.Findings, c.Warnings))
 	printAside(w, c.Aside)
 	fmt.Fprintln(w, "-o wide shows the hosts, the measurements and the events of the last day")
 }
 
-// countCauses counts as printFindings prints: a cause that several hosts have is one.
+// countCauses counts as PrintFindings prints: a cause that several hosts have is one.
 func countCauses(c *provision.Checkup, verb string) string {
 	counted := map[bool]int{}
-	for _, same := range sameCauses(slices.Concat(c.Findings, c.Warnings)) {
+	for _, same := range view.SameCauses(slices.Concat(c.Findings, c.Warnings)) {
 		counted[same[0].Warning]++
 	}
 	text := "no problems" + verb
 	if counted[false] > 0 {
-		text = count(counted[false], "problem") + verb
+		text = textfmt.Count(counted[false], "problem") + verb
 	}
 	if counted[true] > 0 {
-		text += ", " + count(counted[true], "warning")
+		text += ", " + textfmt.Count(counted[true], "warning")
 	}
 	return text
 }
@@ -110,7 +125,7 @@ func countCauses(c *provision.Checkup, verb string) string {
 const checkupFinding = "%s\n  fix: %s\n\n" // a table would wrap the commands
 
 func printCheckup(w io.Writer, c *provision.Checkup) {
-	hosts := newTable("HOST", "MACHINE", "SYSTEMD", "CLOCK", "FREE", "FSYNC", "FSYNC P99")
+	hosts := textfmt.NewTable("HOST", "MACHINE", "SYSTEMD", "CLOCK", "FREE", "FSYNC", "FSYNC P99")
 	for _, h := range c.Hosts {
 		if !h.Reached {
 			hosts.AppendRow(table.Row{h.Name, "-", "-", "-", "-", "-", "-"})
@@ -123,7 +138,7 @@ func printCheckup(w io.Writer, c *provision.Checkup) {
 		offset := h.ClockOffset.Round(time.Millisecond)
 		hosts.AppendRow(table.Row{h.Name, h.Machine, h.Systemd, offset, free, short(h.Sync.Median), short(h.Sync.P99)})
 	}
-	printTable(w, hosts)
+	textfmt.PrintTable(w, hosts)
 	printWays(w, c.Hosts)
 	var slowest provision.PairCheck
 	reached := 0
@@ -136,7 +151,8 @@ func printCheckup(w io.Writer, c *provision.Checkup) {
 		}
 	}
 	if reached > 0 {
-		fmt.Fprintf(w, "\n%d of %d member ports reachable from other hosts; slowest round trip %s, %s -> %s\n", reached, len(c.Pairs), short(slowest.Trip.Median), slowest.From, slowest.To)
+		fmt.Fprintf(w, "\n%d of %d member ports reachable from other hosts; slowest round trip %s, %s -> %s\n", reached, len(c.Pairs),
+			short(slowest.Trip.Median), slowest.From, slowest.To)
 	}
 	t := c.Timeouts
 	proposal := fmt.Sprintf("proposed %d and %d", t.ProposedHeartbeat, t.ProposedElection)
@@ -146,7 +162,7 @@ func printCheckup(w io.Writer, c *provision.Checkup) {
 	fmt.Fprintf(w, "\ntimeouts: heartbeat %d ms, election %d ms; %s\n\n", t.Heartbeat, t.Election, proposal)
 	printEvents(w, c.Events)
 	printAside(w, c.Aside)
-	printFindings(w, checkupFinding, slices.Concat(c.Warnings, c.Findings))
+	view.PrintFindings(w, checkupFinding, slices.Concat(c.Warnings, c.Findings))
 	if len(c.Findings) == 0 {
 		fmt.Fprintln(w, countCauses(c, " found"))
 	}
@@ -155,9 +171,9 @@ func printCheckup(w io.Writer, c *provision.Checkup) {
 // printWays prints one line for the hosts that are reached in the same way.
 func printWays(w io.Writer, hosts []provision.HostCheck) {
 	gap := "\n"
-	for _, same := range groups(hosts, func(h provision.HostCheck) string { return h.SSH }) {
+	for _, same := range textfmt.Groups(hosts, func(h provision.HostCheck) string { return h.SSH }) {
 		if way := same[0].SSH; way != "" {
-			fmt.Fprintf(w, "%sSSH to %s: %s\n", gap, joined(same, func(h provision.HostCheck) string { return h.Name }), way)
+			fmt.Fprintf(w, "%sSSH to %s: %s\n", gap, textfmt.Joined(same, func(h provision.HostCheck) string { return h.Name }), way)
 			gap = ""
 		}
 	}
@@ -167,11 +183,11 @@ func printEvents(w io.Writer, events []provision.MemberEvent) {
 	if len(events) == 0 {
 		return
 	}
-	t := newTable("LAST DAY", "HOST", "EVENT", "DETAILS")
+	t := textfmt.NewTable("LAST DAY", "HOST", "EVENT", "DETAILS")
 	for _, e := range events {
 		t.AppendRow(table.Row{e.Time.Local().Format(time.DateTime), e.Host, e.Kind, e.Text})
 	}
-	printTable(w, t)
+	textfmt.PrintTable(w, t)
 	fmt.Fprintln(w)
 }
 
@@ -183,15 +199,14 @@ func short(d time.Duration) string {
 	return fmt.Sprintf("%.2f ms", float64(d)/float64(time.Millisecond))
 }
 
-func newTable(header ...any) table.Writer {
-	t := table.NewWriter()
-	t.SetStyle(table.Style{Box: table.BoxStyle{PaddingRight: "  "}, Format: table.FormatOptions{Header: 0}})
-	t.AppendHeader(header)
-	return t
-}
-
-func printTable(w io.Writer, t table.Writer) {
-	for _, line := range strings.Split(t.Render(), "\n") {
-		fmt.Fprintln(w, strings.TrimRight(line, " "))
+// printAside lists data that was moved aside.
+func printAside(w io.Writer, all []provision.Aside) {
+	if len(all) == 0 {
+		return
 	}
+	fmt.Fprintln(w, "data that was moved aside; delete it when you no longer need it:")
+	for _, aside := range all {
+		fmt.Fprintf(w, "  %9s  %s\n", humanize.IBytes(uint64(max(0, aside.Bytes))), aside.Delete)
+	}
+	fmt.Fprintln(w)
 }

@@ -1,4 +1,4 @@
-package main
+package inspect
 
 import (
 	"context"
@@ -12,8 +12,15 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/cli"
 	"muster/cmd/muster/internal/hostname"
+	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/operation"
+	"muster/cmd/muster/internal/ui/errortext"
+	"muster/cmd/muster/internal/ui/progress"
+	"muster/cmd/muster/internal/ui/prompt"
 	"muster/cmd/muster/internal/ui/question"
+	"muster/cmd/muster/internal/ui/terminal"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/inventory"
@@ -26,9 +33,21 @@ type execFlags struct {
 	returnTimeout       time.Duration
 }
 
-func newExecCommand(a *app) *cobra.Command {
-	var flags operationFlags
-	var exec execFlags
+// execOptions has the flags of muster exec, and what it works with.
+type execOptions struct {
+	io        *terminal.Streams
+	prompt    *prompt.Prompter
+	errors    *errortext.Printer
+	inventory *inventories.Loader
+	runner    *operation.Runner
+
+	flags operation.Flags
+	exec  execFlags
+}
+
+// NewExecCommand returns the command muster exec.
+func NewExecCommand(factory *cli.Factory) *cobra.Command {
+	o := &execOptions{io: factory.IO, prompt: factory.Prompt, errors: factory.Errors, inventory: factory.Inventory, runner: factory.Runner}
 	cmd := &cobra.Command{
 		Use:        "exec [HOST...] -- COMMAND",
 		SuggestFor: []string{"ssh", "run"},
@@ -48,7 +67,8 @@ the shell:
 exec refuses to reboot or stop a majority, or all kube-apiservers, at once.
 --rolling is for a command that reboots the host or restarts its member:
 
-    muster exec --rolling -- 'apt-get update && DEBIAN_FRONTEND=noninteractive apt-get -y --with-new-pkgs -o Dpkg::Options::=--force-confold -o DPkg::Lock::Timeout=600 upgrade && reboot'
+    muster exec --rolling -- 'apt-get update && DEBIAN_FRONTEND=noninteractive apt-get -y --with-new-pkgs ` +
+			`-o Dpkg::Options::=--force-confold -o DPkg::Lock::Timeout=600 upgrade && reboot'
     muster exec --rolling -- 'dnf -y --refresh upgrade && reboot'
 
 It takes one host at a time, the leader last, and prints the output as it comes.
@@ -64,80 +84,82 @@ Clusters of one file with the same pki.dir are taken together.`,
 			if dash < 0 || dash == len(args) {
 				return usage.Error(errors.New("exec needs a command"), "put the command after --: muster exec [HOST...] -- COMMAND")
 			}
-			exec.Command = args[dash:]
-			if err := checkRollingFlags(cmd, exec); err != nil {
+			o.exec.Command = args[dash:]
+			if err := checkRollingFlags(cmd, o.exec); err != nil {
 				return err
 			}
-			return a.exec(cmd.Context(), flags, exec, args[:dash])
+			return o.run(cmd.Context(), args[:dash])
 		},
 	}
 	f := cmd.Flags()
-	f.BoolVar(&exec.AsLogin, "as-login", false, "run the command as the SSH user instead of root")
-	f.BoolVar(&exec.raw, "raw", false, "print the standard output without the name of the host; into a file or pipe, byte for byte")
-	f.BoolVar(&exec.stdin, "stdin", false, "pass the standard input to the command")
-	f.BoolVar(&exec.rolling, "rolling", false, "take one host at a time, and keep the cluster working")
-	f.Var(newDuration(&exec.returnTimeout, provision.DefaultReturnTimeout), "timeout", "with --rolling, how long to wait for a host after the command has ended there")
-	f.BoolVarP(&flags.yes, "yes", "y", false, "accept a pause that cannot be avoided, as with one member or one kube-apiserver")
-	flags.addOutage(f, "that writes or the Kubernetes API fail while the hosts are away")
-	flags.addRisks(f)
-	f.IntVar(&flags.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
+	f.BoolVar(&o.exec.AsLogin, "as-login", false, "run the command as the SSH user instead of root")
+	f.BoolVar(&o.exec.raw, "raw", false, "print the standard output without the name of the host; into a file or pipe, byte for byte")
+	f.BoolVar(&o.exec.stdin, "stdin", false, "pass the standard input to the command")
+	f.BoolVar(&o.exec.rolling, "rolling", false, "take one host at a time, and keep the cluster working")
+	f.Var(cli.NewDuration(&o.exec.returnTimeout, provision.DefaultReturnTimeout), "timeout",
+		"with --rolling, how long to wait for a host after the command has ended there")
+	f.BoolVarP(&o.flags.Yes, "yes", "y", false, "accept a pause that cannot be avoided, as with one member or one kube-apiserver")
+	o.flags.AddOutage(f, "that writes or the Kubernetes API fail while the hosts are away")
+	o.flags.AddRisks(f)
+	f.IntVar(&o.flags.Concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
 	return cmd
 }
 
 // errExecFailed makes exec exit with 1, after the output was printed.
-var errExecFailed = errors.New("the command failed")
+var errExecFailed = errortext.Answered(errors.New("the command failed"))
 
-func (a *app) exec(ctx context.Context, flags operationFlags, exec execFlags, hosts []string) error {
-	if err := flags.check(); err != nil {
+func (o *execOptions) run(ctx context.Context, hosts []string) error {
+	if err := o.flags.Check(); err != nil {
 		return err
 	}
-	if exec.rolling {
-		return a.execRolling(ctx, flags, exec, hosts)
+	if o.exec.rolling {
+		return o.execRolling(ctx, hosts)
 	}
-	cluster, err := a.loadInventory()
+	cluster, err := o.inventory.Load()
 	if err != nil {
 		return err
 	}
 	hosts = hostname.OfEach(hosts, cluster)
 	whole := cluster
 	if cluster, err = provision.Select(withAPIServers(cluster, hosts), hosts); err != nil {
-		return usage.Error(err, listHosts)
+		return usage.Error(err, inventories.ListHosts)
 	}
-	if err := a.guardQuorum(ctx, flags, exec, whole, hostNames(cluster)); err != nil {
+	if err := o.guardQuorum(ctx, whole, inventories.HostNames(cluster)); err != nil {
 		return err
 	}
-	if err := exec.readStdin(a.in); err != nil {
+	if err := o.exec.readStdin(o.io.In); err != nil {
 		return err
 	}
-	names := hostNames(cluster)
+	names := inventories.HostNames(cluster)
 	width := longest(names)
 	results := make([]provision.ExecResult, len(names))
-	copied := a.newRawCopy(exec)
+	copied := o.newRawCopy()
 	if copied != nil && len(names) == 1 {
-		exec.Stdout = copied
+		o.exec.Stdout = copied
 	}
-	err = provision.Exec(ctx, cluster, a.options(ctx, flags, &plainReporter{out: a.err}), exec.ExecOptions, func(r provision.ExecResult) {
-		a.question.RLock() // another host may be asking
-		defer a.question.RUnlock()
-		results[slices.Index(names, r.Host)] = r
-		_ = a.print.Line(nil, func(w io.Writer) {
-			switch {
-			case exec.Stdout != nil:
-				r.Lost -= copied.bytes - int64(len(r.Stdout))
-			case copied != nil:
-				copied.add(r)
-			case exec.raw:
-				fmt.Fprint(w, r.Stdout)
-			default:
-				printPrefixed(w, r.Host, width, r.Stdout)
-			}
+	err = provision.Exec(ctx, cluster, o.runner.Options(ctx, o.flags, progress.Plain(o.io.Err)), o.exec.ExecOptions,
+		func(r provision.ExecResult) {
+			o.prompt.Question.RLock() // another host may be asking
+			defer o.prompt.Question.RUnlock()
+			results[slices.Index(names, r.Host)] = r
+			_ = o.io.Print.Line(nil, func(w io.Writer) {
+				switch {
+				case o.exec.Stdout != nil:
+					r.Lost -= copied.bytes - int64(len(r.Stdout))
+				case copied != nil:
+					copied.add(r)
+				case o.exec.raw:
+					fmt.Fprint(w, r.Stdout)
+				default:
+					printPrefixed(w, r.Host, width, r.Stdout)
+				}
+			})
+			_ = o.io.Print.Notice(nil, func(w io.Writer) { printExecErrors(w, r, width) })
 		})
-		_ = a.print.Notice(nil, func(w io.Writer) { printExecErrors(w, r, width) })
-	})
 	if err != nil {
 		return err
 	}
-	if err := a.print.Document(results, nil); err != nil {
+	if err := o.io.Print.Document(results, nil); err != nil {
 		return err
 	}
 	var failed []string
@@ -153,29 +175,29 @@ func (a *app) exec(ctx context.Context, flags operationFlags, exec execFlags, ho
 }
 
 // guardQuorum refuses a command that takes the quorum from a serving cluster, or the last kube-apiserver from Kubernetes.
-func (a *app) guardQuorum(ctx context.Context, flags operationFlags, exec execFlags, cluster *inventory.Cluster, hosts []string) error {
-	if err := flags.checkNames(cluster); err != nil {
+func (o *execOptions) guardQuorum(ctx context.Context, cluster *inventory.Cluster, hosts []string) error {
+	if err := o.flags.CheckNames(cluster); err != nil {
 		return err
 	}
-	if len(flags.risks) > 0 {
-		return usage.Error(fmt.Errorf("exec has a risk for --%s only with --rolling", riskFlag), "omit the flag")
+	if len(o.flags.Risks) > 0 {
+		return usage.Error(fmt.Errorf("exec has a risk for --%s only with --rolling", operation.RiskFlag), "omit the flag")
 	}
-	effect := question.EffectOf(cluster, exec.Command)
+	effect := question.EffectOf(cluster, o.exec.Command)
 	if !effect.Member {
 		return nil
 	}
 	named := hosts
-	if slices.Equal(hosts, hostNames(cluster)) {
+	if slices.Equal(hosts, inventories.HostNames(cluster)) {
 		named = nil
 	}
 	down := provision.TakeDown{Hosts: hosts, Reboots: effect.Machine}
-	down.Instead = "to take one host at a time, run " + remainingCommand(flags, exec, named)
+	down.Instead = "to take one host at a time, run " + remainingCommand(o.flags, o.exec, named)
 	if effect.Lasts { // --rolling would wait for the first member in vain
 		down.Instead = "--rolling takes one host at a time, if the command also starts the member again"
 	}
-	o := a.options(ctx, flags, nil)
-	o.Accept, o.SSH.AwaitBoot = a.accept(flags, a.ask), false
-	return provision.CheckTakeDown(ctx, cluster, o, down)
+	opts := o.runner.Options(ctx, o.flags, nil)
+	opts.Accept, opts.SSH.AwaitBoot = o.runner.Risks.Accept(o.flags, o.prompt.Ask), false
+	return provision.CheckTakeDown(ctx, cluster, opts, down)
 }
 
 func (e *execFlags) readStdin(in io.Reader) (err error) {
@@ -196,8 +218,9 @@ func longest(names []string) int {
 func withAPIServers(cluster *inventory.Cluster, names []string) *inventory.Cluster {
 	all := *cluster
 	for _, m := range cluster.APIServers() {
-		if slices.Contains(names, m.Name) && !slices.Contains(hostNames(cluster), m.Name) {
-			all.Hosts = append(slices.Clip(all.Hosts), inventory.Host{Name: m.Name, Address: m.Address, InternalAddress: m.Address, SSH: m.SSH, Server: cluster.Server})
+		if slices.Contains(names, m.Name) && !slices.Contains(inventories.HostNames(cluster), m.Name) {
+			all.Hosts = append(slices.Clip(all.Hosts),
+				inventory.Host{Name: m.Name, Address: m.Address, InternalAddress: m.Address, SSH: m.SSH, Server: cluster.Server})
 		}
 	}
 	return &all

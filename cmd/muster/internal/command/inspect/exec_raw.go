@@ -1,4 +1,4 @@
-package main
+package inspect
 
 import (
 	"fmt"
@@ -6,6 +6,8 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"muster/cmd/muster/internal/ui/output"
+	"muster/cmd/muster/internal/ui/terminal"
 	"muster/provision"
 	"muster/provision/hint"
 	"muster/provision/remote"
@@ -19,11 +21,11 @@ type rawCopy struct {
 }
 
 // newRawCopy returns nil for JSON, and for a terminal, which control characters could change.
-func (a *app) newRawCopy(exec execFlags) *rawCopy {
-	if !exec.raw || a.output != outputText || isTerminal(a.out) {
+func (o *execOptions) newRawCopy() *rawCopy {
+	if !o.exec.raw || o.io.Format != output.Plain || terminal.IsTerminal(o.io.Out) {
 		return nil
 	}
-	return &rawCopy{out: raw(a.out)}
+	return &rawCopy{out: terminal.Raw(o.io.Out)}
 }
 
 // Write implements io.Writer. The first error is kept for problem.

@@ -1,4 +1,4 @@
-package main
+package inspect
 
 import (
 	"bytes"
@@ -12,6 +12,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/hostname"
+	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/operation"
+	"muster/cmd/muster/internal/ui/errortext"
+	"muster/cmd/muster/internal/ui/progress"
+	"muster/cmd/muster/internal/ui/prompt"
+	"muster/cmd/muster/internal/ui/textfmt"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/hint"
@@ -33,91 +39,93 @@ func checkRollingFlags(cmd *cobra.Command, exec execFlags) error {
 
 // rollingClusters returns the clusters of one Kubernetes, and the names of their hosts. It replaces
 // the addresses in hosts by names.
-func (a *app) rollingClusters(hosts []string) (clusters []*inventory.Cluster, names []string, err error) {
-	if clusters, err = a.loadInventories(); err != nil {
+func (o *execOptions) rollingClusters(hosts []string) (clusters []*inventory.Cluster, names []string, err error) {
+	if clusters, err = o.inventory.LoadAll(); err != nil {
 		return nil, nil, err
 	}
 	copy(hosts, hostname.OfEach(hosts, clusters...))
 	all := *withAPIServers(clusters[0], hosts)
 	for _, c := range clusters[1:] {
 		if !slices.Contains(clusters[0].Siblings(), c) {
-			return nil, nil, errSeveralClusters(clusters)
+			return nil, nil, inventories.SeveralClustersError(clusters)
 		}
 		all.Hosts = slices.Concat(all.Hosts, withAPIServers(c, hosts).Hosts)
 	}
 	chosen, err := provision.Select(&all, hosts)
 	if err != nil {
-		return nil, nil, usage.Error(err, listHosts)
+		return nil, nil, usage.Error(err, inventories.ListHosts)
 	}
-	return clusters, hostNames(chosen), nil
+	return clusters, inventories.HostNames(chosen), nil
 }
 
-func (a *app) execRolling(ctx context.Context, flags operationFlags, exec execFlags, hosts []string) error {
-	clusters, names, err := a.rollingClusters(hosts)
+func (o *execOptions) execRolling(ctx context.Context, hosts []string) error {
+	clusters, names, err := o.rollingClusters(hosts)
 	if err != nil {
 		return err
 	}
-	if err := flags.checkNames(clusters...); err != nil {
+	if err := o.flags.CheckNames(clusters...); err != nil {
 		return err
 	}
-	if err := exec.readStdin(a.in); err != nil {
+	if err := o.exec.readStdin(o.io.In); err != nil {
 		return err
 	}
 	var stdout, stderr lineWriter
 	cluster, width := clusters[0], longest(names)
-	how := provision.RollingOptions{Hosts: hosts, Siblings: len(clusters) > 1, ReturnTimeout: exec.returnTimeout}
-	copied := a.newRawCopy(exec)
+	how := provision.RollingOptions{Hosts: hosts, Siblings: len(clusters) > 1, ReturnTimeout: o.exec.returnTimeout}
+	copied := o.newRawCopy()
 	how.Output = func(host string) (io.Writer, io.Writer) {
 		stdout.print = func(text string) {
-			_ = a.print.Line(nil, func(w io.Writer) {
-				if exec.raw {
+			_ = o.io.Print.Line(nil, func(w io.Writer) {
+				if o.exec.raw {
 					fmt.Fprint(w, text)
 				} else {
 					printPrefixed(w, host, width, text)
 				}
 			})
 		}
-		stderr.print = func(text string) { _ = a.print.Notice(nil, func(w io.Writer) { printPrefixed(w, host, width, text) }) }
+		stderr.print = func(text string) {
+			_ = o.io.Print.Notice(nil, func(w io.Writer) { printPrefixed(w, host, width, text) })
+		}
 		if copied != nil {
 			return copied, &stderr
 		}
 		return &stdout, &stderr
 	}
 	how.ConfirmPause = func(name string, voters int) (bool, error) {
-		text := fmt.Sprintf("cluster %s has %s, so writes pause while a host is away", name, count(voters, "member"))
+		text := fmt.Sprintf("cluster %s has %s, so writes pause while a host is away", name, textfmt.Count(voters, "member"))
 		switch {
-		case flags.agreed():
-			fmt.Fprintln(a.err, "warning: "+text)
+		case o.flags.Agreed():
+			fmt.Fprintln(o.io.Err, "warning: "+text)
 			return true, nil
-		case !a.canPrompt():
-			return false, fmt.Errorf("%s, and %w", text, errNoTerminal)
+		case !o.prompt.CanPrompt():
+			return false, fmt.Errorf("%s, and %w", text, prompt.ErrNoTerminal)
 		}
-		return a.askYes(ctx, text+". Continue? [y/N] ")
+		return o.prompt.AskYes(ctx, text+". Continue? [y/N] ")
 	}
 	results := []provision.ExecResult{}
-	o := a.options(ctx, flags, &plainReporter{out: a.err})
-	o.Accept = a.accept(flags, a.ask)
-	err = provision.ExecRolling(ctx, cluster, o, exec.ExecOptions, how, func(r provision.ExecResult) {
+	opts := o.runner.Options(ctx, o.flags, progress.Plain(o.io.Err))
+	opts.Accept = o.runner.Risks.Accept(o.flags, o.prompt.Ask)
+	err = provision.ExecRolling(ctx, cluster, opts, o.exec.ExecOptions, how, func(r provision.ExecResult) {
 		stdout.flush()
 		stderr.flush()
 		results = append(results, r)
 	})
 	switch {
 	case errors.Is(err, provision.ErrDeclined):
-		return errDeclined
-	case errors.Is(err, errNoTerminal):
+		return prompt.ErrDeclined
+	case errors.Is(err, prompt.ErrNoTerminal):
 		return usage.Error(errors.Unwrap(err), "run it on a terminal, or pass --yes")
 	case err == nil:
-		return errors.Join(copied.problem(), a.print.Document(results, nil), a.risks.checkAtEnd(flags))
+		return errors.Join(copied.problem(), o.io.Print.Document(results, nil), o.runner.Risks.CheckAtEnd(o.flags))
 	case len(results) > 0:
-		err = errors.Join(err, a.print.Document(results, nil))
+		err = errors.Join(err, o.io.Print.Document(results, nil))
 	}
 	var stopped *provision.RollingError
 	if !errors.As(err, &stopped) {
 		return err
 	}
-	fix := rollingHint(a.explain(stopped.Err), flags, exec, stopped.Remaining)
-	final := stoppedRun{text: errorText(stopped.Err, false)}
+	fix := rollingHint(o.errors.Explain(stopped.Err), o.flags, o.exec, stopped.Remaining)
+	final := stoppedRun{text: errortext.Of(stopped.Err, false)}
 	var refusal interface{ RefusalCode() string }
 	if errors.As(stopped.Err, &refusal) {
 		final.code = refusal.RefusalCode()
@@ -126,8 +134,8 @@ func (a *app) execRolling(ctx context.Context, flags operationFlags, exec execFl
 }
 
 // rollingHint never offers the same command, which would take the finished hosts again.
-func rollingHint(cause error, flags operationFlags, exec execFlags, remaining []string) string {
-	fix := finalHint(cause)
+func rollingHint(cause error, flags operation.Flags, exec execFlags, remaining []string) string {
+	fix := errortext.FinalHint(cause)
 	switch {
 	case errors.Is(cause, context.Canceled):
 		fix = "the run was interrupted; check with muster status that the last host is back"
@@ -147,21 +155,21 @@ func (s stoppedRun) Error() string { return s.text }
 
 func (s stoppedRun) RefusalCode() string { return s.code }
 
-func remainingCommand(flags operationFlags, exec execFlags, hosts []string) string {
+func remainingCommand(flags operation.Flags, exec execFlags, hosts []string) string {
 	words := []string{"muster", "exec", "--rolling"}
 	for _, flag := range []struct {
 		name string
 		set  bool
 	}{
-		{"--as-login", exec.AsLogin}, {"--stdin", exec.stdin}, {"--yes", flags.yes || len(flags.outage) > 0},
+		{"--as-login", exec.AsLogin}, {"--stdin", exec.stdin}, {"--yes", flags.Yes || len(flags.Outage) > 0},
 		{"--timeout=" + exec.returnTimeout.String(), exec.returnTimeout != provision.DefaultReturnTimeout},
 	} {
 		if flag.set {
 			words = append(words, flag.name)
 		}
 	}
-	if len(flags.risks) > 0 {
-		words = append(words, "--"+riskFlag, strings.Join(flags.risks, ","))
+	if len(flags.Risks) > 0 {
+		words = append(words, "--"+operation.RiskFlag, strings.Join(flags.Risks, ","))
 	}
 	return shellword.Join(append(append(append(words, hosts...), "--"), exec.Command...)...)
 }

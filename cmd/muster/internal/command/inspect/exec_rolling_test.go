@@ -1,4 +1,4 @@
-package main
+package inspect
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"muster/cmd/muster/internal/operation"
 	"muster/provision"
 )
 
@@ -15,7 +16,7 @@ func TestRollingHintLeavesOutFinishedHosts(t *testing.T) {
 	for _, cause := range []error{context.Canceled, io.EOF} {
 		failure := &provision.Failure{Errors: provision.StepErrors{{Step: "run", Err: cause}}}
 		for remaining, want := range map[string]string{"c": "muster exec --rolling c -- reboot", "": "has run on all hosts"} {
-			got := rollingHint(failure, operationFlags{}, exec, strings.Fields(remaining))
+			got := rollingHint(failure, operation.Flags{}, exec, strings.Fields(remaining))
 			if !strings.HasSuffix(got, want) || strings.Contains(got, "again") {
 				t.Errorf("%v with the hosts %q left: %s", cause, remaining, got)
 			}

@@ -1,4 +1,4 @@
-package main
+package inspect
 
 import (
 	"cmp"
@@ -10,6 +10,8 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/table"
 
+	"muster/cmd/muster/internal/ui/textfmt"
+	"muster/cmd/muster/internal/ui/view"
 	"muster/provision"
 )
 
@@ -18,22 +20,22 @@ func printBriefStatus(w io.Writer, s provision.Status) {
 	printVerdict(w, s)
 	s.Findings = slices.Clone(s.Findings)
 	for i, f := range s.Findings {
-		s.Findings[i].Quote = strings.TrimSuffix(f.Quote, f.LogLine) + causeOfLine(f.LogLine)
+		s.Findings[i].Quote = strings.TrimSuffix(f.Quote, f.LogLine) + textfmt.CauseOfLine(f.LogLine)
 	}
-	printProblems(w, s)
+	view.PrintProblems(w, s)
 	printMachineChanges(w, s)
-	t := newTable("NAME", "ROLE", "HEALTH", "VERSION", "DB", "QUOTA", "DISK", "CERTIFICATE")
+	t := textfmt.NewTable("NAME", "ROLE", "HEALTH", "VERSION", "DB", "QUOTA", "DISK", "CERTIFICATE")
 	for _, m := range s.Members {
-		row, left := memberRow(m), "-"
+		row, left := view.MemberRow(m), "-"
 		if !m.CertificateExpires.IsZero() {
-			left = count(int(time.Until(m.CertificateExpires).Round(day)/day), "day")
+			left = textfmt.Count(int(time.Until(m.CertificateExpires).Round(day)/day), "day")
 		}
-		quota, disk := percent(m.DBInUse, m.Quota), percent(m.DiskSize-m.DiskFree, m.DiskSize)
+		quota, disk := textfmt.Percent(m.DBInUse, m.Quota), textfmt.Percent(m.DiskSize-m.DiskFree, m.DiskSize)
 		version, role, size, health := row[3], row[4], row[5], row[8]
 		t.AppendRow(table.Row{m.Name, role, health, version, size, quota, disk, left})
 	}
 	fmt.Fprintln(w)
-	printTable(w, t)
+	textfmt.PrintTable(w, t)
 	var servers []string
 	for _, a := range s.APIServers {
 		servers = append(servers, a.Machine+" "+map[string]string{"yes": "ready", "no": "NOT READY", "unknown": "unknown"}[a.Ready])
@@ -59,34 +61,4 @@ func printNext(w io.Writer, found []provision.Finding) {
 		return
 	}
 	fmt.Fprintf(w, "\nnext, after the fix above: %s\n", next)
-}
-
-// quoteWidth is two lines of a terminal.
-const quoteWidth = 150
-
-// causeOfLine shortens a line of a log. In a chain of errors the cause stands last.
-func causeOfLine(line string) string {
-	if fields, isJSON := logFields(line); isJSON {
-		var parts []string
-		for _, f := range fields {
-			if f.name == "msg" || f.name == "error" || f.name == "err" {
-				parts = append(parts, strings.Trim(f.text, `"`))
-			}
-		}
-		line = strings.Join(parts, ": ")
-	}
-	for cut := ""; ; cut = "... " {
-		_, cause, isChain := strings.Cut(line, ": ")
-		if len(line) <= quoteWidth || !isChain {
-			return cut + line
-		}
-		line = cause
-	}
-}
-
-func percent(used, of int64) string {
-	if of <= 0 {
-		return "-"
-	}
-	return fmt.Sprintf("%d%%", used*100/of)
 }

@@ -1,4 +1,4 @@
-package main
+package inspect
 
 import (
 	"fmt"
@@ -7,6 +7,8 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/table"
 
+	"muster/cmd/muster/internal/backups"
+	"muster/cmd/muster/internal/ui/textfmt"
 	"muster/provision"
 )
 
@@ -14,12 +16,12 @@ func printOperations(w io.Writer, operations []provision.Operation) {
 	if len(operations) == 0 {
 		return
 	}
-	t := newTable("BEGUN", "OPERATION", "BY", "RELEASE", "RESULT")
+	t := textfmt.NewTable("BEGUN", "OPERATION", "BY", "RELEASE", "RESULT")
 	for _, o := range operations {
-		t.AppendRow(table.Row{o.Time.Local().Format(timeFormat), o.Command, o.User + "@" + o.Machine, o.Release, o.Result})
+		t.AppendRow(table.Row{o.Time.Local().Format(backups.TimeFormat), o.Command, o.User + "@" + o.Machine, o.Release, o.Result})
 	}
 	fmt.Fprintln(w)
-	printTable(w, t)
+	textfmt.PrintTable(w, t)
 }
 
 func printSuspect(w io.Writer, s provision.Status) {

@@ -1,4 +1,4 @@
-package main
+package inspect
 
 import (
 	"context"
@@ -11,7 +11,11 @@ import (
 
 	"muster/cmd/muster/internal/backups"
 	"muster/cmd/muster/internal/certificates"
+	"muster/cmd/muster/internal/operation"
+	"muster/cmd/muster/internal/ui/textfmt"
 	"muster/cmd/muster/internal/ui/top"
+	"muster/cmd/muster/internal/ui/view"
+	"muster/kvserver/report"
 	"muster/provision"
 	"muster/provision/inventory"
 	"muster/provision/snapshot"
@@ -22,11 +26,11 @@ import (
 const pageBackups = 5
 
 // writePage writes the status, the certificates and the backups as one page.
-func (a *app) writePage(ctx context.Context, cluster *inventory.Cluster, status *provision.Status) error {
+func (o *statusOptions) writePage(ctx context.Context, cluster *inventory.Cluster, status *provision.Status) error {
 	now := time.Now()
 	page := templates.StatusPage{
-		Cluster: status.Cluster, ClusterID: orDash(status.ClusterID), Healthy: status.Healthy, Summary: status.Verdict.Text,
-		Time: now.UTC().Format("2006-01-02 15:04:05 UTC"), Version: thisBuild().Version,
+		Cluster: status.Cluster, ClusterID: textfmt.OrDash(status.ClusterID), Healthy: status.Healthy, Summary: status.Verdict.Text,
+		Time: now.UTC().Format("2006-01-02 15:04:05 UTC"), Version: report.Release(),
 	}
 	for _, f := range status.Findings {
 		page.Problems = append(page.Problems, fmt.Sprintf("%s: %s; %s", f.Where, f.What, f.Remedy))
@@ -36,11 +40,12 @@ func (a *app) writePage(ctx context.Context, cluster *inventory.Cluster, status 
 		page.Members = append(page.Members, pageMember(m, now))
 	}
 	for _, a := range status.APIServers {
-		page.APIServers = append(page.APIServers, templates.PageAPIServer{Machine: a.Machine, StartedBy: orDash(a.StartedBy), Ready: a.Ready, Uses: storesText(a)})
+		page.APIServers = append(page.APIServers,
+			templates.PageAPIServer{Machine: a.Machine, StartedBy: textfmt.OrDash(a.StartedBy), Ready: a.Ready, Uses: storesText(a)})
 	}
 	page.Continuous = backupText(*status)
-	page.Usage = a.pageUsage(ctx, cluster)
-	check, err := provision.CheckCertificates(ctx, cluster, a.options(ctx, operationFlags{}, nil))
+	page.Usage = o.pageUsage(ctx, cluster)
+	check, err := provision.CheckCertificates(ctx, cluster, o.runner.Options(ctx, operation.Flags{}, nil))
 	if err != nil {
 		page.Problems = append(page.Problems, err.Error())
 	} else {
@@ -48,7 +53,7 @@ func (a *app) writePage(ctx context.Context, cluster *inventory.Cluster, status 
 			page.Certificates = append(page.Certificates, pageCertificate(group, now))
 		}
 	}
-	if p, err := provision.Plan(ctx, cluster, a.options(ctx, operationFlags{}, nil)); err != nil {
+	if p, err := provision.Plan(ctx, cluster, o.runner.Options(ctx, operation.Flags{}, nil)); err != nil {
 		page.PlanSummary = "The plan of muster apply failed: " + err.Error()
 	} else {
 		page.PlanSummary = "muster apply now: " + p.Summary()
@@ -56,17 +61,17 @@ func (a *app) writePage(ctx context.Context, cluster *inventory.Cluster, status 
 			page.Plan = append(page.Plan, c.String())
 		}
 	}
-	a.addBackups(ctx, cluster, &page)
+	o.addBackups(ctx, cluster, &page)
 	text, err := page.Render()
 	if err != nil {
 		return err
 	}
-	_, err = a.out.Write(text)
+	_, err = o.io.Out.Write(text)
 	return err
 }
 
-func (a *app) addBackups(ctx context.Context, cluster *inventory.Cluster, page *templates.StatusPage) {
-	all := provision.ListBackups(ctx, cluster, a.options(ctx, operationFlags{}, nil), provision.ArchivePlace(cluster))
+func (o *statusOptions) addBackups(ctx context.Context, cluster *inventory.Cluster, page *templates.StatusPage) {
+	all := provision.ListBackups(ctx, cluster, o.runner.Options(ctx, operation.Flags{}, nil), provision.ArchivePlace(cluster))
 	for _, u := range all.Unread {
 		page.Problems = append(page.Problems, backups.UnreadText(u))
 	}
@@ -78,7 +83,7 @@ func (a *app) addBackups(ctx context.Context, cluster *inventory.Cluster, page *
 	for _, m := range newest {
 		row := templates.PageBackup{
 			File: m.Path, Time: m.Time.UTC().Format("2006-01-02 15:04:05 UTC"), Revision: "-", Keys: "-",
-			Size: humanize.IBytes(uint64(max(0, m.Size))), From: orDash(m.Member),
+			Size: humanize.IBytes(uint64(max(0, m.Size))), From: textfmt.OrDash(m.Member),
 		}
 		if m.Revision > 0 {
 			row.Revision = fmt.Sprint(m.Revision)
@@ -96,25 +101,25 @@ const (
 	pageUsageTimeout = time.Minute
 )
 
-func (a *app) pageUsage(ctx context.Context, cluster *inventory.Cluster) (section templates.PageUsage) {
+func (o *statusOptions) pageUsage(ctx context.Context, cluster *inventory.Cluster) (section templates.PageUsage) {
 	ctx, cancel := context.WithTimeoutCause(ctx, pageUsageTimeout, fmt.Errorf("it takes more than %v; run muster top", pageUsageTimeout))
 	defer cancel()
 	how := provision.TopOptions{Keys: topRows, Window: pageWindow, Emit: func(u *provision.Usage) error {
 		section = top.View(u, topRows)
 		return nil
 	}}
-	if err := provision.Top(ctx, cluster, a.options(ctx, operationFlags{}, nil), how); err != nil {
+	if err := provision.Top(ctx, cluster, o.runner.Options(ctx, operation.Flags{}, nil), how); err != nil {
 		section.Notes = []string{"the keys could not be counted: " + err.Error()}
 	}
 	return section
 }
 
 func pageMember(m provision.MemberStatus, now time.Time) templates.PageMember {
-	row := memberRow(m)
+	row := view.MemberRow(m)
 	cell := func(i int) string { return fmt.Sprint(row[i]) }
 	return templates.PageMember{
 		Name: m.Name, Healthy: m.Healthy, ID: cell(1), Endpoint: cell(2), Version: cell(3), Role: cell(4), DB: cell(5),
-		Term: cell(6), Index: cell(7), Health: cell(8), Certificate: expires(m.CertificateExpires, now),
+		Term: cell(6), Index: cell(7), Health: cell(8), Certificate: textfmt.Expires(m.CertificateExpires, now),
 	}
 }
 
@@ -132,10 +137,10 @@ func pageCertificate(group []provision.FoundCertificate, now time.Time) template
 			name += " " + more
 		}
 	}
-	row := templates.PageCertificate{Name: name, Where: places(group), Expires: "-", Left: "-", State: "ok"}
+	row := templates.PageCertificate{Name: name, Where: view.CertificatePlaces(group), Expires: "-", Left: "-", State: "ok"}
 	if !c.NotAfter.IsZero() {
 		left := c.NotAfter.Sub(now)
-		row.Expires, row.Left = c.NotAfter.Format(time.DateOnly), count(int(left.Round(day)/day), "day")
+		row.Expires, row.Left = c.NotAfter.Format(time.DateOnly), textfmt.Count(int(left.Round(day)/day), "day")
 		if life := c.NotAfter.Sub(c.NotBefore); life > 0 {
 			row.Share = int(100 * max(0, min(1, left.Seconds()/life.Seconds())))
 		}

@@ -1,10 +1,11 @@
-package main
+package inspect
 
 import (
 	"strings"
 	"testing"
 	"time"
 
+	"muster/cmd/muster/internal/backups"
 	"muster/provision"
 )
 
@@ -52,7 +53,7 @@ func TestBackupTextHasTheAge(t *testing.T) {
 		5 * time.Hour: " (5 h ago)", 80 * time.Hour: " (3 days ago)"} {
 		at := time.Now().Add(-age)
 		if got := backupText(provision.Status{Backups: &provision.BackupStatus{Complete: at}}); !strings.Contains(got,
-			at.Format(timeFormat)+want+",") {
+			at.Format(backups.TimeFormat)+want+",") {
 			t.Errorf("after %v: %s", age, got)
 		}
 	}
@@ -78,18 +79,6 @@ func TestStatusNamesThePageForEmergencies(t *testing.T) {
 		})
 		if got := strings.Contains(out.String(), "docs/cluster-down.md"); got != c.want {
 			t.Errorf("%s: the page is named: %v, want %v", name, got, c.want)
-		}
-	}
-}
-
-func TestQuotesAreCutToTheirCause(t *testing.T) {
-	for line, want := range map[string]string{
-		`{"level":"fatal","msg":"no start","error":"disk full","stacktrace":"main"}`: "no start: disk full",
-		strings.Repeat("x", 200) + ": open ca.crt: no such file":                     "... open ca.crt: no such file",
-		"open ca.crt: no such file":                                                  "open ca.crt: no such file",
-	} {
-		if got := causeOfLine(line); got != want {
-			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

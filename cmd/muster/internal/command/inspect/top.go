@@ -1,4 +1,4 @@
-package main
+package inspect
 
 import (
 	"context"
@@ -10,7 +10,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/backups"
+	"muster/cmd/muster/internal/cli"
 	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/operation"
+	"muster/cmd/muster/internal/ui/errortext"
+	"muster/cmd/muster/internal/ui/terminal"
 	"muster/cmd/muster/internal/ui/top"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
@@ -30,13 +34,22 @@ type topFlags struct {
 	interval     time.Duration
 }
 
-const etcdPrefixUsage = "the --etcd-prefix of the kube-apiserver (default: detected)"
-
 // topRows is the default of --limit.
 const topRows = 10
 
-func newTopCommand(a *app) *cobra.Command {
-	var flags topFlags
+// topOptions has the flags of muster top, and what it works with.
+type topOptions struct {
+	io        *terminal.Streams
+	errors    *errortext.Printer
+	inventory *inventories.Loader
+	runner    *operation.Runner
+
+	flags topFlags
+}
+
+// NewTopCommand returns the command muster top.
+func NewTopCommand(factory *cli.Factory) *cobra.Command {
+	o := &topOptions{io: factory.IO, errors: factory.Errors, inventory: factory.Inventory, runner: factory.Runner}
 	cmd := &cobra.Command{
 		Use:   "top [FILE|LOCATION]",
 		Short: "show what fills the database, and what is written most",
@@ -61,27 +74,27 @@ copies a snapshot to the directory for temporary files (TMPDIR), and deletes it.
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				flags.backup.File = args[0]
+				o.flags.backup.File = args[0]
 			}
-			return a.explain(a.top(cmd.Context(), flags))
+			return o.errors.Explain(o.run(cmd.Context()))
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&flags.backup.At, "at", "", "read the continuous backup at this time, such as 2026-12-18T14:05 or \"10m ago\"")
-	f.StringVar(&flags.backup.History, "history", "", historyUsage)
-	f.StringVar(&flags.backup.Identity, "identity", "", identityUsage)
-	f.StringSliceVar(&flags.hosts, "host", nil, "read the etcd on these hosts over SSH, without an inventory: [user@]address[:port]")
-	f.StringVar(&flags.identityFile, "identity-file", "", "with --host, SSH private key file")
-	f.StringSliceVar(&flags.direct.URLs, "endpoints", nil, "read the members at these client URLs, without an inventory")
-	f.StringVar(&flags.direct.CA, "cacert", "", "with --endpoints, certificate file of the CA")
-	f.StringVar(&flags.direct.Cert, "cert", "", "with --endpoints, client certificate file")
-	f.StringVar(&flags.direct.Key, "key", "", "with --endpoints, client key file")
-	f.StringVar(&flags.direct.User, "user", "", "with --endpoints, NAME:PASSWORD, or NAME with the password in ETCDCTL_PASSWORD")
-	f.StringVar(&flags.prefix, "prefix", "", "count only the keys with this prefix")
-	f.StringVar(&flags.etcdPrefix, "etcd-prefix", "", etcdPrefixUsage)
-	f.IntVar(&flags.limit, "limit", topRows, "rows of each table; JSON has all groups")
-	f.BoolVarP(&flags.watch, "watch", "w", false, "repeat until interrupted")
-	f.Var(newDuration(&flags.interval, 5*time.Second), "interval", "time for which writes are counted")
+	f.StringVar(&o.flags.backup.At, "at", "", "read the continuous backup at this time, such as 2026-12-18T14:05 or \"10m ago\"")
+	f.StringVar(&o.flags.backup.History, "history", "", cli.HistoryUsage)
+	f.StringVar(&o.flags.backup.Identity, "identity", "", cli.IdentityUsage)
+	f.StringSliceVar(&o.flags.hosts, "host", nil, "read the etcd on these hosts over SSH, without an inventory: [user@]address[:port]")
+	f.StringVar(&o.flags.identityFile, "identity-file", "", "with --host, SSH private key file")
+	f.StringSliceVar(&o.flags.direct.URLs, "endpoints", nil, "read the members at these client URLs, without an inventory")
+	f.StringVar(&o.flags.direct.CA, "cacert", "", "with --endpoints, certificate file of the CA")
+	f.StringVar(&o.flags.direct.Cert, "cert", "", "with --endpoints, client certificate file")
+	f.StringVar(&o.flags.direct.Key, "key", "", "with --endpoints, client key file")
+	f.StringVar(&o.flags.direct.User, "user", "", "with --endpoints, NAME:PASSWORD, or NAME with the password in ETCDCTL_PASSWORD")
+	f.StringVar(&o.flags.prefix, "prefix", "", "count only the keys with this prefix")
+	f.StringVar(&o.flags.etcdPrefix, "etcd-prefix", "", cli.EtcdPrefixUsage)
+	f.IntVar(&o.flags.limit, "limit", topRows, "rows of each table; JSON has all groups")
+	f.BoolVarP(&o.flags.watch, "watch", "w", false, "repeat until interrupted")
+	f.Var(cli.NewDuration(&o.flags.interval, 5*time.Second), "interval", "time for which writes are counted")
 	return cmd
 }
 
@@ -99,7 +112,8 @@ func (f topFlags) check() error {
 	case !hosts && f.identityFile != "":
 		return usage.Error(errors.New("--identity-file needs --host"), "pass the hosts; the identity that decrypts a backup is --identity")
 	case !direct && f.direct.CA+f.direct.Cert+f.direct.Key+f.direct.User != "":
-		return usage.Error(errors.New("--cacert, --cert, --key and --user need --endpoints"), "pass the client URL of a member, or omit them to use the inventory")
+		return usage.Error(errors.New("--cacert, --cert, --key and --user need --endpoints"),
+			"pass the client URL of a member, or omit them to use the inventory")
 	case f.limit < 1:
 		return usage.Error(fmt.Errorf("invalid --limit %d", f.limit), "use 1 or more")
 	case f.interval < minInterval:
@@ -108,55 +122,55 @@ func (f topFlags) check() error {
 	return nil
 }
 
-func (a *app) top(ctx context.Context, flags topFlags) error {
-	if err := flags.check(); err != nil {
+func (o *topOptions) run(ctx context.Context) error {
+	if err := o.flags.check(); err != nil {
 		return err
 	}
-	how := provision.TopOptions{Prefix: flags.prefix, EtcdPrefix: flags.etcdPrefix, Keys: flags.limit, Window: flags.interval}
+	how := provision.TopOptions{Prefix: o.flags.prefix, EtcdPrefix: o.flags.etcdPrefix, Keys: o.flags.limit, Window: o.flags.interval}
 	bar := &top.ProgressBar{Out: io.Discard}
-	if isTerminal(a.err) {
-		bar.Out, how.Progress = &quietWriter{mu: &a.screen, out: raw(a.err), wait: a.wait}, bar.Show
+	if terminal.IsTerminal(o.io.Err) {
+		bar.Out, how.Progress = o.io.RawErr(), bar.Show
 	}
 	defer bar.End()
 	how.Emit = func(u *provision.Usage) error {
 		bar.End()
-		return a.printTop(u, flags)
+		return o.printTop(u)
 	}
-	if flags.watch {
-		how.Retry = func(err error) { fmt.Fprintf(a.err, "warning: %v; trying again\n", err) }
+	if o.flags.watch {
+		how.Retry = func(err error) { fmt.Fprintf(o.io.Err, "warning: %v; trying again\n", err) }
 	}
-	o := a.options(ctx, operationFlags{}, nil)
+	opts := o.runner.Options(ctx, operation.Flags{}, nil)
 	switch {
-	case flags.ofBackup():
-		return a.topOfBackup(ctx, flags.backup, how)
-	case len(flags.direct.URLs) > 0:
-		endpoints, err := flags.direct.Members()
+	case o.flags.ofBackup():
+		return o.topOfBackup(ctx, o.flags.backup, how)
+	case len(o.flags.direct.URLs) > 0:
+		endpoints, err := o.flags.direct.Members()
 		if err != nil {
 			return err
 		}
 		return provision.TopOfEndpoints(ctx, endpoints, how)
-	case len(flags.hosts) > 0:
-		hosts, err := inventories.OfHosts("etcd", flags.identityFile, flags.hosts)
+	case len(o.flags.hosts) > 0:
+		hosts, err := inventories.OfHosts("etcd", o.flags.identityFile, o.flags.hosts)
 		if err != nil {
 			return err
 		}
-		return provision.TopOfEtcd(ctx, hosts, o, how)
+		return provision.TopOfEtcd(ctx, hosts, opts, how)
 	}
-	cluster, err := a.loadInventory()
+	cluster, err := o.inventory.Load()
 	if err != nil {
 		return err
 	}
-	return provision.Top(ctx, cluster, o, how)
+	return provision.Top(ctx, cluster, opts, how)
 }
 
-func (a *app) topOfBackup(ctx context.Context, source backups.Source, how provision.TopOptions) (err error) {
+func (o *topOptions) topOfBackup(ctx context.Context, source backups.Source, how provision.TopOptions) (err error) {
 	var cluster *inventory.Cluster
 	if !source.IsSnapshot() {
-		if cluster, err = a.loadInventory(); err != nil {
+		if cluster, err = o.inventory.Load(); err != nil {
 			return err
 		}
 	}
-	opened, err := a.openBackup(ctx, cluster, operationFlags{}, source)
+	opened, err := o.runner.OpenBackup(ctx, cluster, operation.Flags{}, source)
 	if err != nil {
 		return err
 	}
@@ -168,17 +182,17 @@ func (a *app) topOfBackup(ctx context.Context, source backups.Source, how provis
 	return how.Emit(report)
 }
 
-func (a *app) printTop(u *provision.Usage, flags topFlags) error {
-	if !flags.watch {
-		return a.print.Document(u, func(w io.Writer) { top.Print(w, top.View(u, flags.limit)) })
+func (o *topOptions) printTop(u *provision.Usage) error {
+	if !o.flags.watch {
+		return o.io.Print.Document(u, func(w io.Writer) { top.Print(w, top.View(u, o.flags.limit)) })
 	}
-	return a.print.Line(u, func(w io.Writer) {
-		if height := terminalHeight(a.out); height > 0 {
-			fmt.Fprint(raw(a.out), clearScreen)
-			top.Print(w, top.ViewWithin(u, flags.limit, height-1))
+	return o.io.Print.Line(u, func(w io.Writer) {
+		if height := terminal.Height(o.io.Out); height > 0 {
+			fmt.Fprint(terminal.Raw(o.io.Out), terminal.ClearScreen)
+			top.Print(w, top.ViewWithin(u, o.flags.limit, height-1))
 			return
 		}
-		top.Print(w, top.View(u, flags.limit))
+		top.Print(w, top.View(u, o.flags.limit))
 		fmt.Fprintln(w)
 	})
 }

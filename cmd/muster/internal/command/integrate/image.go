@@ -1,4 +1,4 @@
-package main
+package integrate
 
 import (
 	"context"
@@ -8,15 +8,27 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/cli"
+	"muster/cmd/muster/internal/operation"
 	"muster/cmd/muster/internal/ui/output"
+	"muster/cmd/muster/internal/ui/terminal"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/base/durable"
 )
 
-func newImageCommand(a *app) *cobra.Command {
-	var architectures []string
-	var binaryDir string
+// imageOptions has the flags of muster image, and what it works with.
+type imageOptions struct {
+	io     *terminal.Streams
+	runner *operation.Runner
+
+	architectures []string
+	binaryDir     string
+}
+
+// NewImageCommand returns the command muster image.
+func NewImageCommand(factory *cli.Factory) *cobra.Command {
+	o := &imageOptions{io: factory.IO, runner: factory.Runner}
 	cmd := &cobra.Command{
 		Use:     "image FILE",
 		Short:   "write the container image of the server to a file",
@@ -31,27 +43,28 @@ No registry is needed; import the file into the container runtime of a host:
     ctr --namespace k8s.io images import FILE`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.image(cmd.Context(), args[0], provision.Options{BinaryDir: binaryDir, Reporter: a.newReporter(nil)}, architectures)
+			return o.run(cmd.Context(), args[0], provision.Options{BinaryDir: o.binaryDir, Reporter: o.runner.Progress.Start(nil)})
 		},
 	}
-	cmd.Flags().StringSliceVar(&architectures, "arch", nil, "architectures in the image (default: all that are installed)")
-	cmd.Flags().StringVar(&binaryDir, "binary-dir", "", "use musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
+	cmd.Flags().StringSliceVar(&o.architectures, "arch", nil, "architectures in the image (default: all that are installed)")
+	cmd.Flags().StringVar(&o.binaryDir, "binary-dir", "", "use musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
 	return cmd
 }
 
-func (a *app) image(ctx context.Context, path string, o provision.Options, architectures []string) error {
-	for _, architecture := range architectures {
+func (o *imageOptions) run(ctx context.Context, path string, opts provision.Options) error {
+	for _, architecture := range o.architectures {
 		if !slices.Contains(provision.ImageArchitectures(), architecture) {
 			return usage.Error(fmt.Errorf("invalid --arch %q", architecture), "use amd64, arm64 or amd64,arm64")
 		}
 	}
 	var name, digest string
 	err := durable.WriteFile(path, 0o644, func(w io.Writer) (err error) {
-		name, digest, err = provision.Image(ctx, o, w, architectures)
+		name, digest, err = provision.Image(ctx, opts, w, o.architectures)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	return a.print.Line(map[string]string{"path": path, "name": name, "digest": digest}, output.Textf("%s\n  name    %s\n  digest  %s\n", path, name, digest))
+	return o.io.Print.Line(map[string]string{"path": path, "name": name, "digest": digest},
+		output.Textf("%s\n  name    %s\n  digest  %s\n", path, name, digest))
 }

@@ -1,4 +1,4 @@
-package main
+package integrate
 
 import (
 	"fmt"
@@ -7,25 +7,32 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/cli"
+	"muster/cmd/muster/internal/command/integrate/kubeadm"
 	"muster/cmd/muster/internal/inventories"
-	"muster/cmd/muster/internal/kubeadm"
+	"muster/cmd/muster/internal/ui/terminal"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision/inventory"
 )
 
-// kubeadmVersions are the supported versions of the kubeadm configuration, latest
-// first.
-func kubeadmVersions() []string { return []string{"v1beta4", "v1beta3"} }
+// kubeadmConfigOptions has the flags of muster kubeadm config, and what it works with.
+type kubeadmConfigOptions struct {
+	io        *terminal.Streams
+	inventory *inventories.Loader
 
-func newKubeadmCommand(a *app) *cobra.Command {
+	version string
+}
+
+// NewKubeadmCommand returns the command muster kubeadm.
+func NewKubeadmCommand(factory *cli.Factory) *cobra.Command {
+	o := &kubeadmConfigOptions{io: factory.IO, inventory: factory.Inventory}
 	cmd := &cobra.Command{
 		Use:     "kubeadm",
 		Short:   "configure kubeadm to use the cluster",
 		Example: "  muster kubeadm config",
-		Args:    noArguments,
+		Args:    cli.NoArguments,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	version := kubeadmVersions()[0]
 	config := &cobra.Command{
 		Use:     "config",
 		Short:   "print a kubeadm configuration that uses this cluster as etcd",
@@ -53,34 +60,35 @@ in the kube-apiserver.
 
 A stacked cluster is an external etcd to kubeadm, too, at 127.0.0.1. kubeadm then
 leaves the static pod of the member alone.`,
-		Args: noArguments,
-		RunE: func(*cobra.Command, []string) error { return a.kubeadmConfig(version) },
+		Args: cli.NoArguments,
+		RunE: func(*cobra.Command, []string) error { return o.run() },
 	}
-	config.Flags().StringVar(&version, "api-version", version, "API version of kubeadm.k8s.io: "+strings.Join(kubeadmVersions(), " or "))
+	config.Flags().StringVar(&o.version, "api-version", kubeadm.Versions()[0],
+		"API version of kubeadm.k8s.io: "+strings.Join(kubeadm.Versions(), " or "))
 	cmd.AddCommand(config)
-	cmd.AddCommand(newProcedureCommands(a)...)
+	cmd.AddCommand(newProcedureCommands(factory)...)
 	return cmd
 }
 
-func (a *app) kubeadmConfig(version string) error {
-	if !slices.Contains(kubeadmVersions(), version) {
-		return usage.Error(fmt.Errorf("invalid --api-version %q", version), "use "+strings.Join(kubeadmVersions(), " or "))
+func (o *kubeadmConfigOptions) run() error {
+	if !slices.Contains(kubeadm.Versions(), o.version) {
+		return usage.Error(fmt.Errorf("invalid --api-version %q", o.version), "use "+strings.Join(kubeadm.Versions(), " or "))
 	}
-	cluster, err := a.mainStore()
+	cluster, err := mainStore(o.inventory)
 	if err != nil {
 		return err
 	}
-	text, err := kubeadm.Config(cluster, version)
+	text, err := kubeadm.Config(cluster, o.version)
 	if err != nil {
 		return err
 	}
-	_, err = a.out.Write(text)
+	_, err = o.io.Out.Write(text)
 	return err
 }
 
 // mainStore returns the cluster that kubeadm knows as its etcd.
-func (a *app) mainStore() (*inventory.Cluster, error) {
-	clusters, err := a.loadInventories(inventory.WithoutSSH())
+func mainStore(loader *inventories.Loader) (*inventory.Cluster, error) {
+	clusters, err := loader.LoadAll(inventory.WithoutSSH())
 	if err != nil {
 		return nil, err
 	}

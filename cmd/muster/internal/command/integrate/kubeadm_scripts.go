@@ -1,4 +1,4 @@
-package main
+package integrate
 
 import (
 	"context"
@@ -9,34 +9,38 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/cli"
+	"muster/cmd/muster/internal/command/integrate/kubeadm"
 	"muster/cmd/muster/internal/hostname"
-	"muster/cmd/muster/internal/kubeadm"
+	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/ui/paste"
+	"muster/cmd/muster/internal/ui/terminal"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/inventory"
 )
 
-func newProcedureCommands(a *app) []*cobra.Command {
+func newProcedureCommands(factory *cli.Factory) []*cobra.Command {
 	return []*cobra.Command{
-		newKubeadmInitCommand(a),
-		newKubeadmJoinCommand(a),
-		newKubeadmUpgradeCommand(a),
-		a.procedureCommand(keyless(kubeadm.ControlPlane.Reset), "reset HOST", "remove a control-plane node",
+		newKubeadmInitCommand(factory),
+		newKubeadmJoinCommand(factory),
+		newKubeadmUpgradeCommand(factory),
+		newScriptCommand(factory, keyless(kubeadm.ControlPlane.Reset), "reset HOST", "remove a control-plane node",
 			`In a stacked cluster the script also removes the member of HOST and deletes its data.
 Remove HOST from the inventory afterwards.`),
 	}
 }
 
-func newKubeadmInitCommand(a *app) *cobra.Command {
+func newKubeadmInitCommand(factory *cli.Factory) *cobra.Command {
 	var restore bool
 	script := func(ctx context.Context, cluster *inventory.Cluster, plane kubeadm.ControlPlane, file string) (string, error) {
-		saved, err := provision.SavedKeys(cluster, a.certificates(ctx, cluster))
+		saved, err := provision.SavedKeys(cluster, factory.Runner.Certificates(ctx, cluster))
 		if err != nil && !errors.Is(err, provision.ErrNoSavedKeys) {
 			return "", err
 		}
 		return plane.Init(file, saved, restore)
 	}
-	cmd := a.procedureCommand(script, "init FILE", "create the first control-plane node",
+	cmd := newScriptCommand(factory, script, "init FILE", "create the first control-plane node",
 		`FILE is your configuration for kubeadm init. The script contains it, with the field
 etcd for this cluster. Set controlPlaneEndpoint in it if further nodes will join.
 The inventory of a stacked cluster must list only the first node.
@@ -47,10 +51,10 @@ on the node before kubeadm runs. The script itself contains no saved key.`)
 	return cmd
 }
 
-func newKubeadmJoinCommand(a *app) *cobra.Command {
+func newKubeadmJoinCommand(factory *cli.Factory) *cobra.Command {
 	var file string
 	script := func(plane kubeadm.ControlPlane, host string) (string, error) { return plane.Join(host, file) }
-	cmd := a.procedureCommand(keyless(script), "join HOST", "add a control-plane node",
+	cmd := newScriptCommand(factory, keyless(script), "join HOST", "add a control-plane node",
 		`Add HOST to the inventory first: to the controllers of a stacked cluster, and
 otherwise to kubernetes.apiservers. The first other node of that list creates the
 token, so it must be part of the control plane.
@@ -62,12 +66,12 @@ and replaces its discovery and certificateKey.`)
 	return cmd
 }
 
-func newKubeadmUpgradeCommand(a *app) *cobra.Command {
+func newKubeadmUpgradeCommand(factory *cli.Factory) *cobra.Command {
 	var file string
 	script := func(plane kubeadm.ControlPlane, version string) (string, error) {
 		return plane.Upgrade(version, file)
 	}
-	cmd := a.procedureCommand(keyless(script), "upgrade VERSION", "upgrade the control plane",
+	cmd := newScriptCommand(factory, keyless(script), "upgrade VERSION", "upgrade the control plane",
 		`Install the kubeadm of VERSION on the nodes first, and upgrade the kubelets afterwards.
 The script also renews all certificates of etcd, as kubeadm does with its own.
 
@@ -80,7 +84,7 @@ under node for the others. The script contains that file.`)
 
 // scriptProgram returns muster with the flags that a script needs to reach the hosts and the keys as this command would.
 func scriptProgram(cmd *cobra.Command) []string {
-	words := program("muster")
+	words := paste.Program("muster")
 	for _, name := range []string{"connect-timeout", "ca-identity"} {
 		if flag := cmd.Flag(name); flag.Changed {
 			words = append(words, "--"+name, flag.Value.String())
@@ -98,8 +102,17 @@ func keyless(script func(kubeadm.ControlPlane, string) (string, error)) scriptWr
 	}
 }
 
-func (a *app) procedureCommand(script scriptWriter, use, purpose, details string) *cobra.Command {
-	var yes bool
+// scriptOptions has the flags of the commands that print a script, and what they work with.
+type scriptOptions struct {
+	io        *terminal.Streams
+	inventory *inventories.Loader
+	script    scriptWriter
+
+	yes bool
+}
+
+func newScriptCommand(factory *cli.Factory, script scriptWriter, use, purpose, details string) *cobra.Command {
+	o := &scriptOptions{io: factory.IO, inventory: factory.Inventory, script: script}
 	example := strings.NewReplacer("VERSION", "v1.37.3", "HOST", "controller-1", "FILE", "kubeadm.yaml")
 	cmd := &cobra.Command{
 		Use:     use,
@@ -111,25 +124,30 @@ func (a *app) procedureCommand(script scriptWriter, use, purpose, details string
 			if len(args) != 1 {
 				return usage.Error(fmt.Errorf("kubeadm %s needs one argument", cmd.Name()), "run muster kubeadm "+use)
 			}
-			cluster, err := a.mainStore()
-			if err != nil {
-				return err
-			}
-			if file, _ := a.oneFile(); file == standardInput {
-				return usage.Error(errors.New("the script cannot read the inventory from the standard input"), "pass a file with --file")
-			}
-			plane, err := kubeadm.For(cluster, scriptProgram(cmd), yes)
-			if err != nil {
-				return err
-			}
-			text, err := script(cmd.Context(), cluster, plane, hostname.Of(args[0], cluster))
-			if err != nil {
-				return err
-			}
-			_, err = io.WriteString(a.out, text)
-			return err
+			return o.run(cmd.Context(), scriptProgram(cmd), args[0])
 		},
 	}
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "print a script that asks for no confirmation")
+	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "print a script that asks for no confirmation")
 	return cmd
+}
+
+// run prints the script, in which the words of program start muster.
+func (o *scriptOptions) run(ctx context.Context, program []string, argument string) error {
+	cluster, err := mainStore(o.inventory)
+	if err != nil {
+		return err
+	}
+	if file, _ := o.inventory.OneFile(); file == inventories.StandardInput {
+		return usage.Error(errors.New("the script cannot read the inventory from the standard input"), "pass a file with --file")
+	}
+	plane, err := kubeadm.For(cluster, program, o.yes)
+	if err != nil {
+		return err
+	}
+	text, err := o.script(ctx, cluster, plane, hostname.Of(argument, cluster))
+	if err != nil {
+		return err
+	}
+	_, err = io.WriteString(o.io.Out, text)
+	return err
 }

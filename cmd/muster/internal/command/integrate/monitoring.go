@@ -1,4 +1,4 @@
-package main
+package integrate
 
 import (
 	"cmp"
@@ -19,8 +19,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/certificates"
+	"muster/cmd/muster/internal/cli"
+	"muster/cmd/muster/internal/command/integrate/monitoring"
 	"muster/cmd/muster/internal/inventories"
-	"muster/cmd/muster/internal/monitoring"
+	"muster/cmd/muster/internal/operation"
+	"muster/cmd/muster/internal/ui/prompt"
+	"muster/cmd/muster/internal/ui/terminal"
+	"muster/cmd/muster/internal/ui/textfmt"
 	"muster/cmd/muster/internal/usage"
 	"muster/pki"
 	"muster/provision"
@@ -33,9 +38,20 @@ import (
 // monitoringClient is the name of the certificate that Prometheus uses.
 const monitoringClient = "prometheus"
 
-func newMonitoringCommand(a *app) *cobra.Command {
-	var runbook string
-	var yes bool
+// monitoringOptions has the flags of muster monitoring, and what it works with.
+type monitoringOptions struct {
+	io        *terminal.Streams
+	prompt    *prompt.Prompter
+	inventory *inventories.Loader
+	runner    *operation.Runner
+
+	runbook string
+	yes     bool
+}
+
+// NewMonitoringCommand returns the command muster monitoring.
+func NewMonitoringCommand(factory *cli.Factory) *cobra.Command {
+	o := &monitoringOptions{io: factory.IO, prompt: factory.Prompt, inventory: factory.Inventory, runner: factory.Runner}
 	cmd := &cobra.Command{
 		Use:     "monitoring DIR",
 		Short:   "write targets and alert rules for Prometheus, and a Grafana dashboard",
@@ -66,19 +82,19 @@ server.metricsAddress, which the command offers to write to the inventory.`,
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.monitoring(cmd.Context(), args[0], runbook, yes)
+			return o.run(cmd.Context(), args[0])
 		},
 	}
-	cmd.Flags().StringVar(&runbook, "runbook-url", "", "`URL` at which you publish docs/runbook.md; each alert then links to its section")
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "with etcd, write server.metricsAddress to the inventory without asking")
+	cmd.Flags().StringVar(&o.runbook, "runbook-url", "", "`URL` at which you publish docs/runbook.md; each alert then links to its section")
+	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "with etcd, write server.metricsAddress to the inventory without asking")
 	return cmd
 }
 
-func (a *app) monitoring(ctx context.Context, dir, runbook string, yes bool) error {
-	if u, err := url.Parse(runbook); runbook != "" && (err != nil || u.Host == "" || strings.ContainsAny(runbook, "#{")) {
-		return usage.Error(fmt.Errorf("invalid --runbook-url %q", runbook), "pass the URL of a page, such as https://example.com/runbook")
+func (o *monitoringOptions) run(ctx context.Context, dir string) error {
+	if u, err := url.Parse(o.runbook); o.runbook != "" && (err != nil || u.Host == "" || strings.ContainsAny(o.runbook, "#{")) {
+		return usage.Error(fmt.Errorf("invalid --runbook-url %q", o.runbook), "pass the URL of a page, such as https://example.com/runbook")
 	}
-	clusters, err := a.loadInventories(inventory.WithoutSSH())
+	clusters, err := o.inventory.LoadAll(inventory.WithoutSSH())
 	if err != nil {
 		return err
 	}
@@ -86,26 +102,26 @@ func (a *app) monitoring(ctx context.Context, dir, runbook string, yes bool) err
 		return err
 	}
 	for _, cluster := range clusters {
-		if err := checkPrometheusPair(a.certificates(ctx, cluster), filepath.Join(dir, cluster.Name)); err != nil {
+		if err := checkPrometheusPair(o.runner.Certificates(ctx, cluster), filepath.Join(dir, cluster.Name)); err != nil {
 			return err
 		}
 	}
-	if clusters, err = a.openMetricsPorts(ctx, clusters, yes); err != nil {
+	if clusters, err = o.openMetricsPorts(ctx, clusters); err != nil {
 		return err
 	}
 	var watched templates.Monitoring
 	for _, cluster := range clusters {
-		m, err := a.exportToPrometheus(ctx, cluster, dir, a.monitoringArgs(dir, runbook, clusters))
+		m, err := o.exportToPrometheus(ctx, cluster, dir, o.monitoringArgs(dir, clusters))
 		if err != nil {
 			return err
 		}
 		watched.Clusters = append(watched.Clusters, m)
 	}
-	result, err := monitoring.Write(dir, watched, runbook)
+	result, err := monitoring.Write(dir, watched, o.runbook)
 	if err != nil {
 		return err
 	}
-	a.printMonitoring(dir, len(clusters), result)
+	o.printMonitoring(dir, len(clusters), result)
 	return nil
 }
 
@@ -135,52 +151,53 @@ func checkPrometheusPair(store *pki.Store, dir string) error {
 	return nil
 }
 
-func (a *app) printMonitoring(dir string, clusters int, result monitoring.Result) {
+func (o *monitoringOptions) printMonitoring(dir string, clusters int, result monitoring.Result) {
 	except := ""
 	if len(result.Changed) > 0 {
 		except = ", except " + strings.Join(result.Changed, ", ")
 	}
-	fmt.Fprintf(a.out, "wrote the files for Prometheus and Grafana to %s, for %s%s\n", dir, count(clusters, "cluster"), except)
+	fmt.Fprintf(o.io.Out, "wrote the files for Prometheus and Grafana to %s, for %s%s\n", dir, textfmt.Count(clusters, "cluster"), except)
 	for _, name := range result.Changed {
-		fmt.Fprintf(a.err, "warning: kept %s, which has your changes; it no longer follows the inventory and this release\n"+
+		fmt.Fprintf(o.io.Err, "warning: kept %s, which has your changes; it no longer follows the inventory and this release\n"+
 			"hint: rename it, run this command again, and carry your changes over\n", filepath.Join(dir, name))
 	}
 	for _, name := range result.Dropped {
-		fmt.Fprintf(a.err, "warning: these files no longer watch cluster %s\n"+
+		fmt.Fprintf(o.io.Err, "warning: these files no longer watch cluster %s\n"+
 			"hint: if it is gone, remove the job muster-%[1]s from Prometheus; otherwise select all clusters in one run\n", name)
 	}
-	fmt.Fprintln(a.out, "next: copy the directory to /etc/prometheus/muster on the server, and reload Prometheus")
-	fmt.Fprintf(a.out, "once: add the entries of %s to its configuration, and import %s into Grafana\n", monitoring.Jobs, monitoring.Dashboard)
+	fmt.Fprintln(o.io.Out, "next: copy the directory to /etc/prometheus/muster on the server, and reload Prometheus")
+	fmt.Fprintf(o.io.Out, "once: add the entries of %s to its configuration, and import %s into Grafana\n", monitoring.Jobs,
+		monitoring.Dashboard)
 }
 
 // monitoringArgs returns the arguments that write the same files from any directory. A warning about
 // one cluster would otherwise name a command that drops the others from the files.
-func (a *app) monitoringArgs(dir, runbook string, clusters []*inventory.Cluster) []string {
+func (o *monitoringOptions) monitoringArgs(dir string, clusters []*inventory.Cluster) []string {
 	args := []string{"monitoring", absolute(dir)}
-	if runbook != "" {
-		args = append(args, "--runbook-url", runbook)
+	if o.runbook != "" {
+		args = append(args, "--runbook-url", o.runbook)
 	}
 	if len(clusters) == 1 {
 		return args
 	}
-	for _, file := range a.files {
+	for _, file := range o.inventory.Files {
 		args = append(args, "-f", absolute(file))
 	}
 	return append(args, "--cluster", strings.Join(inventories.Names(clusters), ","))
 }
 
 func absolute(name string) string {
-	if full, err := filepath.Abs(name); err == nil && name != standardInput {
+	if full, err := filepath.Abs(name); err == nil && name != inventories.StandardInput {
 		return full
 	}
 	return name
 }
 
 // exportToPrometheus writes the certificates of a cluster, and says what its alerts cannot see.
-func (a *app) exportToPrometheus(
+func (o *monitoringOptions) exportToPrometheus(
 	ctx context.Context, cluster *inventory.Cluster, dir string, args []string,
 ) (templates.MonitoredCluster, error) {
-	m, store := monitored(cluster), a.certificates(ctx, cluster)
+	m, store := monitored(cluster), o.runner.Certificates(ctx, cluster)
 	if err := certificates.CheckExisting(cluster, store); err != nil {
 		return m, err
 	}
@@ -192,22 +209,22 @@ func (a *app) exportToPrometheus(
 	m.CertificateLifetime = first.NotAfter.Sub(first.NotBefore)
 	to := pki.Destination{Dir: absolute(filepath.Join(dir, cluster.Name)), Args: args}
 	if m.Cert == "" {
-		err = a.exportWithoutKey(ctx, store, &m, first, to)
+		err = o.exportWithoutKey(ctx, store, &m, first, to)
 	} else {
-		err = a.exportKey(ctx, cluster, store, to)
+		err = o.exportKey(ctx, cluster, store, to)
 	}
 	if err != nil {
 		return m, err
 	}
 	if m.SnapshotEvery < 0 {
-		fmt.Fprintf(a.err, "warning: cluster %s has no alert for old snapshots, "+
+		fmt.Fprintf(o.io.Err, "warning: cluster %s has no alert for old snapshots, "+
 			"because muster cannot tell when one is overdue with the schedule %q\n", cluster.Name, cluster.Backup.Schedule)
 	}
 	return m, nil
 }
 
 // exportKey writes the certificate with which musterd serves its metrics and its health, and nothing else.
-func (a *app) exportKey(ctx context.Context, cluster *inventory.Cluster, store *pki.Store, to pki.Destination) error {
+func (o *monitoringOptions) exportKey(ctx context.Context, cluster *inventory.Cluster, store *pki.Store, to pki.Destination) error {
 	pair, _, err := store.Monitoring(ctx, provision.CertificateSpec(cluster))
 	if err != nil {
 		return err
@@ -216,7 +233,7 @@ func (a *app) exportKey(ctx context.Context, cluster *inventory.Cluster, store *
 	if _, err := store.Export(to.Dir, files); err != nil {
 		return fmt.Errorf("write the certificates for Prometheus: %w", err)
 	}
-	a.noteCopy(ctx, store, files, to)
+	certificates.NoteCopy(ctx, o.io.Err, store, files, to)
 	return store.ForgetRules(ctx, to)
 }
 

@@ -1,4 +1,4 @@
-package main
+package integrate
 
 import (
 	"context"
@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"muster/cmd/muster/internal/command/integrate/monitoring"
 	"muster/cmd/muster/internal/inventories"
-	"muster/cmd/muster/internal/monitoring"
 	"muster/pki"
 	"muster/provision/inventory"
 	"muster/templates"
@@ -34,47 +34,47 @@ func metricsTarget(h inventory.Host) string {
 }
 
 // openMetricsPorts offers to write the missing metrics addresses, and returns the clusters as they are then.
-func (a *app) openMetricsPorts(ctx context.Context, clusters []*inventory.Cluster, yes bool) ([]*inventory.Cluster, error) {
+func (o *monitoringOptions) openMetricsPorts(ctx context.Context, clusters []*inventory.Cluster) ([]*inventory.Cluster, error) {
 	written := false
 	for _, cluster := range clusters {
 		isClosed := func(h inventory.Host) bool { return h.Server.MetricsAddress == "" }
 		if !needsMetricsPort(cluster) || !slices.ContainsFunc(cluster.Hosts, isClosed) {
 			continue
 		}
-		wrote, err := a.offerMetricsAddresses(ctx, cluster, yes)
+		wrote, err := o.offerMetricsAddresses(ctx, cluster)
 		if err != nil {
 			return nil, err
 		}
 		if written = written || wrote; !wrote {
-			fmt.Fprintf(a.err, "warning: Prometheus cannot reach cluster %s: with etcd it gets no key, and needs the metrics port\n"+
+			fmt.Fprintf(o.io.Err, "warning: Prometheus cannot reach cluster %s: with etcd it gets no key, and needs the metrics port\n"+
 				"hint: set server.metricsAddress in the inventory, or pass --yes to have it written; then run muster apply; %s\n",
 				cluster.Name, metricsExpose)
 		}
 	}
 	if written {
-		return a.loadInventories(inventory.WithoutSSH())
+		return o.inventory.LoadAll(inventory.WithoutSSH())
 	}
 	return clusters, nil
 }
 
 const metricsExpose = "that port has no authentication; it serves the metrics and the health of the member, but no key or value"
 
-func (a *app) offerMetricsAddresses(ctx context.Context, cluster *inventory.Cluster, yes bool) (wrote bool, err error) {
+func (o *monitoringOptions) offerMetricsAddresses(ctx context.Context, cluster *inventory.Cluster) (wrote bool, err error) {
 	completed := inventories.WithMetricsAddresses(cluster)
-	if completed == nil || !yes && !a.canPrompt() {
+	if completed == nil || !o.yes && !o.prompt.CanPrompt() {
 		return false, nil
 	}
-	fmt.Fprintf(a.err, "with etcd, Prometheus needs the metrics port of cluster %s at these addresses; %s:\n  %s\n",
+	fmt.Fprintf(o.io.Err, "with etcd, Prometheus needs the metrics port of cluster %s at these addresses; %s:\n  %s\n",
 		cluster.Name, metricsExpose, strings.Join(completed.Added, "\n  "))
-	if !yes {
-		if agreed, _ := a.askYes(ctx, fmt.Sprintf("Write them to %s as server.metricsAddress? [y/N] ", cluster.File())); !agreed {
+	if !o.yes {
+		if agreed, _ := o.prompt.AskYes(ctx, fmt.Sprintf("Write them to %s as server.metricsAddress? [y/N] ", cluster.File())); !agreed {
 			return false, ctx.Err()
 		}
 	}
 	if err := completed.Save(); err != nil {
 		return false, err
 	}
-	fmt.Fprintf(a.err, "wrote them to %s; run muster apply, which restarts the members one at a time\n", cluster.File())
+	fmt.Fprintf(o.io.Err, "wrote them to %s; run muster apply, which restarts the members one at a time\n", cluster.File())
 	return true, nil
 }
 
@@ -84,7 +84,7 @@ const unwatched = "free disk space, the certificates of other clients, late watc
 	"and an alarm while no client writes; before etcd 3.7 also slow writes"
 
 // exportWithoutKey gives the rules the end of the first certificate, and deletes the files of an earlier export.
-func (a *app) exportWithoutKey(
+func (o *monitoringOptions) exportWithoutKey(
 	ctx context.Context, store *pki.Store, m *templates.MonitoredCluster, first pki.Certificate, to pki.Destination,
 ) error {
 	for _, name := range []string{monitoringClient + ".key", monitoringClient + ".crt", "ca.crt"} {
@@ -93,7 +93,7 @@ func (a *app) exportWithoutKey(
 			return fmt.Errorf("delete the earlier certificates for Prometheus: %w", err)
 		}
 		if err == nil && name == monitoringClient+".key" {
-			fmt.Fprintf(a.err, "warning: Prometheus no longer gets a key for cluster %s, so its job has changed\n"+
+			fmt.Fprintf(o.io.Err, "warning: Prometheus no longer gets a key for cluster %s, so its job has changed\n"+
 				"hint: on the server, take the job muster-%[1]s from %s again, and delete the directory %[1]s\n", m.Name, monitoring.Jobs)
 		}
 	}
@@ -103,13 +103,13 @@ func (a *app) exportWithoutKey(
 	if !m.Etcd || first.NotAfter.IsZero() {
 		return nil
 	}
-	fmt.Fprintf(a.err, "note: etcd has no metrics for these, so cluster %s has no alert and no panel for them: %s\n", m.Name, unwatched)
+	fmt.Fprintf(o.io.Err, "note: etcd has no metrics for these, so cluster %s has no alert and no panel for them: %s\n", m.Name, unwatched)
 	m.CertificatesEnd = first.NotAfter
 	if due := first.NotAfter.Add(-m.CertificateLifetime / 3); due.After(time.Now()) { // otherwise a new export would not help
 		to.RenewAt = due
 	}
 	if err := store.NoteRules(ctx, first.Path, to); err != nil {
-		fmt.Fprintf(a.err, "warning: status cannot tell when the alerts have an outdated date: %v\n", err)
+		fmt.Fprintf(o.io.Err, "warning: status cannot tell when the alerts have an outdated date: %v\n", err)
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package main
+package repair
 
 import (
 	"context"
@@ -11,14 +11,33 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/cli"
+	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/operation"
+	"muster/cmd/muster/internal/ui/errortext"
+	"muster/cmd/muster/internal/ui/progress"
+	"muster/cmd/muster/internal/ui/terminal"
+	"muster/cmd/muster/internal/ui/textfmt"
+	"muster/cmd/muster/internal/ui/view"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/inventory"
 )
 
-func newHealCommand(a *app) *cobra.Command {
-	var flags operationFlags
-	var every time.Duration
+// healOptions has the flags of muster heal, and what it works with.
+type healOptions struct {
+	io        *terminal.Streams
+	errors    *errortext.Printer
+	inventory *inventories.Loader
+	runner    *operation.Runner
+
+	flags operation.Flags
+	every time.Duration
+}
+
+// NewHealCommand returns the command muster heal.
+func NewHealCommand(factory *cli.Factory) *cobra.Command {
+	o := &healOptions{io: factory.IO, errors: factory.Errors, inventory: factory.Inventory, runner: factory.Runner}
 	cmd := &cobra.Command{
 		Use:     "heal",
 		Short:   "replace damaged members and renew certificates without asking",
@@ -37,41 +56,41 @@ heal makes no other changes. It does not replace a damaged member if the hosts a
 differ from the inventory, or if the same host had a damaged member within the last
 day: it stops then and prints what to do. The exit code is 1 unless every member is
 healthy in the end.`,
-		Args: noArguments,
+		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if every != 0 && every < time.Minute {
-				return usage.Error(fmt.Errorf("invalid --every %v", every), "use 1m or more")
+			if o.every != 0 && o.every < time.Minute {
+				return usage.Error(fmt.Errorf("invalid --every %v", o.every), "use 1m or more")
 			}
-			return a.healEvery(cmd.Context(), flags, every)
+			return o.run(cmd.Context())
 		},
 	}
 	set := cmd.Flags()
-	set.StringVar(&flags.binaryDir, "binary-dir", "", "install musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
-	certsFlags(cmd, &flags)
-	quietFlag(cmd, &flags)
-	set.Var(newDuration(&every, 0), "every", "repeat after this time until interrupted, for example 1h")
+	set.StringVar(&o.flags.BinaryDir, "binary-dir", "", "install musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
+	operation.AddWaitFlags(cmd, &o.flags)
+	operation.AddQuietFlag(cmd, &o.flags)
+	set.Var(cli.NewDuration(&o.every, 0), "every", "repeat after this time until interrupted, for example 1h")
 	return cmd
 }
 
-// healEvery repairs the clusters once, or again and again until it is interrupted. Then a
+// run repairs the clusters once, or again and again until it is interrupted. Then a
 // repair that fails does not end it.
-func (a *app) healEvery(ctx context.Context, flags operationFlags, every time.Duration) error {
-	if err := flags.check(); err != nil {
+func (o *healOptions) run(ctx context.Context) error {
+	if err := o.flags.Check(); err != nil {
 		return err
 	}
-	if _, err := a.clustersToHeal(); err != nil {
+	if _, err := o.clustersToHeal(); err != nil {
 		return err
 	}
 	for {
-		err := a.healAll(ctx, flags)
-		if every == 0 {
+		err := o.healAll(ctx)
+		if o.every == 0 {
 			return err
 		}
 		if ctx.Err() == nil {
-			a.report(err)
+			o.errors.Report(err)
 		}
 		select {
-		case <-time.After(every):
+		case <-time.After(o.every):
 		case <-ctx.Done():
 			return nil
 		}
@@ -79,8 +98,8 @@ func (a *app) healEvery(ctx context.Context, flags operationFlags, every time.Du
 }
 
 // clustersToHeal returns the clusters that allow it.
-func (a *app) clustersToHeal() ([]*inventory.Cluster, error) {
-	clusters, err := a.loadInventories()
+func (o *healOptions) clustersToHeal() ([]*inventory.Cluster, error) {
+	clusters, err := o.inventory.LoadAll()
 	if err != nil {
 		return nil, err
 	}
@@ -92,14 +111,14 @@ func (a *app) clustersToHeal() ([]*inventory.Cluster, error) {
 }
 
 // healAll repairs one cluster after the other. The inventory may have changed since the last time.
-func (a *app) healAll(ctx context.Context, flags operationFlags) error {
-	clusters, err := a.clustersToHeal()
+func (o *healOptions) healAll(ctx context.Context) error {
+	clusters, err := o.clustersToHeal()
 	if err != nil {
 		return err
 	}
 	var errs []error
 	for _, cluster := range clusters {
-		err := a.heal(ctx, flags, cluster)
+		err := o.heal(ctx, cluster)
 		if err != nil && len(clusters) > 1 {
 			err = fmt.Errorf("cluster %s: %w", cluster.Name, err)
 		}
@@ -108,34 +127,34 @@ func (a *app) healAll(ctx context.Context, flags operationFlags) error {
 	return errors.Join(errs...)
 }
 
-func (a *app) heal(ctx context.Context, flags operationFlags, cluster *inventory.Cluster) error {
-	r := a.newJobReporter(flags, hostNames(cluster))
-	healing, err := provision.Heal(ctx, cluster, a.options(ctx, flags, r))
-	r.stop(err == nil)
+func (o *healOptions) heal(ctx context.Context, cluster *inventory.Cluster) error {
+	r := o.runner.Progress.StartJob(o.flags.Quiet, inventories.HostNames(cluster))
+	healing, err := provision.Heal(ctx, cluster, o.runner.Options(ctx, o.flags, r))
+	r.Stop(err == nil)
 	if err != nil {
-		return a.explain(err)
+		return o.errors.Explain(err)
 	}
 	// A replacement is reported even with --quiet: someone should check the disk of the damaged member.
-	job, quiet := r.(*jobReporter)
+	job, quiet := r.(*progress.Job)
 	if quiet && healing.Status.Healthy && len(healing.Replaced) == 0 {
-		return job.result()
+		return job.Result()
 	}
 	result := struct {
 		Time time.Time `json:"time"`
 		Kind string    `json:"kind"`
 		*provision.Healing
 	}{time.Now(), "result", healing}
-	err = a.print.Line(result, func(w io.Writer) {
+	err = o.io.Print.Line(result, func(w io.Writer) {
 		fmt.Fprintf(w, "cluster %s: %s\n", cluster.Name, healingText(healing))
 		if !healing.Status.Healthy {
-			printMembers(w, healing.Status)
+			view.PrintMembers(w, healing.Status)
 		}
 	})
 	if err == nil && !healing.Status.Healthy {
-		return a.unhealthy(&healing.Status)
+		return o.errors.Unhealthy(&healing.Status)
 	}
 	if err == nil && quiet {
-		return job.result()
+		return job.Result()
 	}
 	return err
 }
@@ -146,7 +165,7 @@ func healingText(h *provision.Healing) string {
 		done = append(done, "replaced the damaged member on "+strings.Join(h.Replaced, ", "))
 	}
 	if h.Renewed > 0 {
-		done = append(done, "renewed certificates ("+count(h.Renewed, "change")+")")
+		done = append(done, "renewed certificates ("+textfmt.Count(h.Renewed, "change")+")")
 	}
 	if len(done) == 0 {
 		return "nothing to repair"

@@ -1,4 +1,4 @@
-package main
+package repair
 
 import (
 	"cmp"
@@ -9,16 +9,37 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/cli"
 	"muster/cmd/muster/internal/hostname"
+	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/operation"
+	"muster/cmd/muster/internal/ui/errortext"
+	"muster/cmd/muster/internal/ui/output"
+	"muster/cmd/muster/internal/ui/prompt"
 	"muster/cmd/muster/internal/ui/question"
+	"muster/cmd/muster/internal/ui/terminal"
+	"muster/cmd/muster/internal/ui/textfmt"
+	"muster/cmd/muster/internal/ui/view"
 	"muster/provision"
 )
 
-func newRecoverCommand(a *app) *cobra.Command {
-	var flags operationFlags
-	var from string
-	var bump int64
-	var newCA, makesCopy bool
+// recoverOptions has the flags of muster recover, and what it works with.
+type recoverOptions struct {
+	io        *terminal.Streams
+	prompt    *prompt.Prompter
+	inventory *inventories.Loader
+	runner    *operation.Runner
+
+	flags     operation.Flags
+	from      string
+	bump      int64
+	newCA     bool
+	makesCopy bool
+}
+
+// NewRecoverCommand returns the command muster recover.
+func NewRecoverCommand(factory *cli.Factory) *cobra.Command {
+	o := &recoverOptions{io: factory.IO, prompt: factory.Prompt, inventory: factory.Inventory, runner: factory.Runner}
 	cmd := &cobra.Command{
 		Use:     "recover",
 		Short:   "rebuild a cluster that has lost its quorum for good, from the data of a member",
@@ -42,60 +63,60 @@ muster restore.
 recover restarts the Kubernetes control plane as restore does.
 
 The lost machines must stay off afterwards: recover lists them, and the new endpoints.`,
-		Args: noArguments,
+		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			how := provision.RecoverOptions{From: from, BumpRevision: bump, NewCA: newCA, Copy: makesCopy}
+			how := provision.RecoverOptions{From: o.from, BumpRevision: o.bump, NewCA: o.newCA, Copy: o.makesCopy}
 			how.AboveKnown = !cmd.Flags().Changed("bump-revision")
-			return a.recover(cmd.Context(), flags, how)
+			return o.run(cmd.Context(), how)
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&from, "from", "", "host whose data is used (default the most complete)")
-	flags.addLose(f, "that its newest writes may be lost")
-	flags.addOutage(f, otherServerUsage)
-	flags.addRisks(f)
-	f.BoolVar(&makesCopy, "copy", false, "on cloned machines, "+copyUsage)
-	f.Int64Var(&bump, "bump-revision", defaultBump,
+	f.StringVar(&o.from, "from", "", "host whose data is used (default the most complete)")
+	o.flags.AddLose(f, "that its newest writes may be lost")
+	o.flags.AddOutage(f, cli.OtherServerUsage)
+	o.flags.AddRisks(f)
+	f.BoolVar(&o.makesCopy, "copy", false, "on cloned machines, "+cli.CopyUsage)
+	f.Int64Var(&o.bump, "bump-revision", cli.DefaultBump,
 		"number to add to the revision of the copy; without the flag, the default is added to the highest known revision")
-	f.BoolVar(&newCA, "new-ca", false, newCAUsage)
-	f.StringVar(&flags.binaryDir, "binary-dir", "", "install musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
-	f.IntVar(&flags.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
-	f.BoolVar(&flags.downgrade, "allow-downgrade", false, downgradeUsage)
-	flags.timeout.addTo(f)
+	f.BoolVar(&o.newCA, "new-ca", false, cli.NewCAUsage)
+	f.StringVar(&o.flags.BinaryDir, "binary-dir", "", "install musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
+	f.IntVar(&o.flags.Concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
+	f.BoolVar(&o.flags.Downgrade, "allow-downgrade", false, cli.DowngradeUsage)
+	o.flags.Timeout.AddTo(f)
 	return cmd
 }
 
-func (a *app) recover(ctx context.Context, flags operationFlags, how provision.RecoverOptions) error {
-	if err := flags.check(); err != nil {
+func (o *recoverOptions) run(ctx context.Context, how provision.RecoverOptions) error {
+	if err := o.flags.Check(); err != nil {
 		return err
 	}
-	cluster, err := a.loadInventory()
+	cluster, err := o.inventory.Load()
 	if err != nil {
 		return err
 	}
 	how.From = hostname.Of(how.From, cluster)
-	if err := flags.checkNames(cluster); err != nil {
+	if err := o.flags.CheckNames(cluster); err != nil {
 		return err
 	}
-	d := a.newDialog(hostNames(cluster))
+	d := o.runner.NewDialog(inventories.HostNames(cluster))
 	how.Confirm = func(find provision.RecoveryChoice) (bool, error) {
-		if err := a.print.Notice(map[string]any{"time": time.Now(), "kind": "found", "found": find}, nil); err != nil {
+		if err := o.io.Print.Notice(map[string]any{"time": time.Now(), "kind": "found", "found": find}, nil); err != nil {
 			return false, err
 		}
-		return d.askWithRisks(ctx, flags, cluster.Name, question.Recover(cluster, find), flags.consentToLose(cluster, ""))
+		return d.AskWithRisks(ctx, o.flags, cluster.Name, question.Recover(cluster, find), o.flags.ConsentToLose(cluster, ""))
 	}
-	o := a.options(ctx, flags, d)
-	o.AskKubernetes = a.output == outputText
-	report, err := provision.Recover(ctx, cluster, o, how)
-	if err := d.end(err); err != nil {
+	opts := o.runner.Options(ctx, o.flags, d)
+	opts.AskKubernetes = o.io.Format == output.Plain
+	report, err := provision.Recover(ctx, cluster, opts, how)
+	if err := d.End(err); err != nil {
 		return err
 	}
-	err = a.print.Line(newRestoreResult(report), func(w io.Writer) {
-		fmt.Fprintf(w, "cluster %s is rebuilt with %s and verified: %s in %v\n\n", cluster.Name, count(report.Snapshot.Keys, "key"),
-			count(report.Changes, "change"), a.worked(report.Elapsed))
-		printMembers(w, report.Status)
-		printAftermath(w, cluster, report, len(a.selected) > 0)
-		fmt.Fprint(w, remainingText(report.Remaining))
+	err = o.io.Print.Line(view.NewRestoreResult(report), func(w io.Writer) {
+		fmt.Fprintf(w, "cluster %s is rebuilt with %s and verified: %s in %v\n\n", cluster.Name, textfmt.Count(report.Snapshot.Keys, "key"),
+			textfmt.Count(report.Changes, "change"), o.prompt.Worked(report.Elapsed))
+		view.PrintMembers(w, report.Status)
+		view.PrintAftermath(w, cluster, report, o.inventory.Flags(cluster))
+		fmt.Fprint(w, view.RemainingText(report.Remaining))
 	})
-	return cmp.Or(err, controlPlaneError(report))
+	return cmp.Or(err, errortext.ControlPlane(report))
 }

@@ -1,17 +1,31 @@
-package main
+package repair
 
 import (
+	"context"
 	"errors"
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/cli"
 	"muster/cmd/muster/internal/hostname"
+	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/operation"
+	"muster/cmd/muster/internal/operation/apply"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 )
 
-func newReplaceCommand(a *app) *cobra.Command {
-	var flags operationFlags
+// replaceOptions has the flags of muster replace, and what it works with.
+type replaceOptions struct {
+	inventory *inventories.Loader
+	applier   *apply.Applier
+
+	flags operation.Flags
+}
+
+// NewReplaceCommand returns the command muster replace.
+func NewReplaceCommand(factory *cli.Factory) *cobra.Command {
+	o := &replaceOptions{inventory: factory.Inventory, applier: apply.New(factory.IO, factory.Prompt, factory.Inventory, factory.Runner)}
 	cmd := &cobra.Command{
 		Use:     "replace HOST...",
 		Short:   "replace the dead members of hosts",
@@ -35,28 +49,30 @@ member is not replaced.
 You can run replace again at any time; it resumes where it stopped.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return usage.Error(errors.New("replace needs the name of a host"), listHosts)
+				return usage.Error(errors.New("replace needs the name of a host"), inventories.ListHosts)
 			}
 			return nil
 		},
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := flags.check(); err != nil {
-				return err
-			}
-			cluster, err := a.loadInventory()
-			if err != nil {
-				return err
-			}
-			if err := flags.checkNames(cluster); err != nil {
-				return err
-			}
-			args = hostname.OfEach(args, cluster)
-			if _, err := provision.Select(cluster, args); err != nil {
-				return usage.Error(err, listHosts)
-			}
-			return a.apply(cmd.Context(), flags, cluster, args)
-		},
+		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd.Context(), args) },
 	}
-	flags.forApply(cmd)
+	o.flags.AddApplyFlags(cmd)
 	return cmd
+}
+
+func (o *replaceOptions) run(ctx context.Context, hosts []string) error {
+	if err := o.flags.Check(); err != nil {
+		return err
+	}
+	cluster, err := o.inventory.Load()
+	if err != nil {
+		return err
+	}
+	if err := o.flags.CheckNames(cluster); err != nil {
+		return err
+	}
+	hosts = hostname.OfEach(hosts, cluster)
+	if _, err := provision.Select(cluster, hosts); err != nil {
+		return usage.Error(err, inventories.ListHosts)
+	}
+	return o.applier.Run(ctx, o.flags, cluster, hosts)
 }

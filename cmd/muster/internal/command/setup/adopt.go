@@ -1,4 +1,4 @@
-package main
+package setup
 
 import (
 	"bytes"
@@ -16,9 +16,17 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/cli"
 	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/operation"
+	"muster/cmd/muster/internal/ui/errortext"
 	"muster/cmd/muster/internal/ui/output"
+	"muster/cmd/muster/internal/ui/progress"
+	"muster/cmd/muster/internal/ui/prompt"
 	"muster/cmd/muster/internal/ui/question"
+	"muster/cmd/muster/internal/ui/terminal"
+	"muster/cmd/muster/internal/ui/textfmt"
+	"muster/cmd/muster/internal/ui/view"
 	"muster/cmd/muster/internal/usage"
 	"muster/pki/pemfile"
 	"muster/provision"
@@ -28,7 +36,7 @@ import (
 
 // adoptFlags are the flags of adopt.
 type adoptFlags struct {
-	operationFlags
+	operation.Flags
 	identityFile  string
 	keepEtcd      string // path of the etcd program
 	caKey         string // path of the CA key
@@ -70,8 +78,8 @@ func (f adoptFlags) options() (how provision.AdoptOptions, err error) {
 
 // secondStep returns the command that takes over what the first step has found.
 func (f adoptFlags) secondStep(file string, t *provision.Takeover) string {
-	words := []string{"muster", adoptName, "-f", file}
-	for _, flag := range [][]string{{"--ca-key", f.caKey}, {"--root-password-file", f.rootPassword}, {"--binary-dir", f.binaryDir}} {
+	words := []string{"muster", "adopt", "-f", file}
+	for _, flag := range [][]string{{"--ca-key", f.caKey}, {"--root-password-file", f.rootPassword}, {"--binary-dir", f.BinaryDir}} {
 		if flag[1] != "" {
 			words = append(words, flag...)
 		}
@@ -85,12 +93,22 @@ func (f adoptFlags) secondStep(file string, t *provision.Takeover) string {
 	return shellword.Join(words...)
 }
 
-const adoptName = "adopt"
+// adoptOptions has the flags of muster adopt, and what it works with.
+type adoptOptions struct {
+	io        *terminal.Streams
+	prompt    *prompt.Prompter
+	errors    *errortext.Printer
+	inventory *inventories.Loader
+	runner    *operation.Runner
 
-func newAdoptCommand(a *app) *cobra.Command {
-	var flags adoptFlags
+	flags adoptFlags
+}
+
+// NewAdoptCommand returns the command muster adopt.
+func NewAdoptCommand(factory *cli.Factory) *cobra.Command {
+	o := &adoptOptions{io: factory.IO, prompt: factory.Prompt, errors: factory.Errors, inventory: factory.Inventory, runner: factory.Runner}
 	cmd := &cobra.Command{
-		Use:   adoptName + " [[user@]address[:port]...]",
+		Use:   "adopt [[user@]address[:port]...]",
 		Short: "take over an existing etcd cluster",
 		Long: `adopt takes over an etcd cluster that systemd units or static pods run. It reads
 the settings from the running processes, and is used in two steps:
@@ -133,99 +151,104 @@ to the old members. Writes are refused until all data is verified on them.`,
 		Example: `  muster adopt --rehearse root@10.240.0.10 root@10.240.0.11 root@10.240.0.12
   muster adopt root@10.240.0.10 root@10.240.0.11 root@10.240.0.12
   muster adopt`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := flags.check(); err != nil {
-				return err
-			}
-			if t := inventory.Topology(flags.topology); t != "" && t != inventory.External && t != inventory.Stacked {
-				return usage.Error(fmt.Errorf("invalid --topology %q", flags.topology), "use external or stacked")
-			}
-			if flags.rehearse && (flags.undo || flags.keepEtcd != "") {
-				return usage.Error(errors.New("--rehearse cannot be used with --undo or --keep-etcd"), "omit one of the flags; a rehearsal tries the move to musterd")
-			}
-			if len(args) > 0 {
-				return a.inspectEtcd(cmd.Context(), flags, args)
-			}
-			return a.adopt(cmd.Context(), flags)
-		},
+		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd.Context(), args) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&flags.identityFile, "identity-file", "", "with hosts: SSH private key file")
-	f.StringVar(&flags.keepEtcd, "keep-etcd", "", "with hosts: keep running etcd, with the binary at this path")
-	f.StringVar(&flags.caKey, "ca-key", "", "CA key file, if the key is on no host")
-	f.BoolVar(&flags.newCA, "new-ca", false, "create a CA, although each client then needs new certificates")
-	f.BoolVar(&flags.dropV2, "drop-v2", false, "move the cluster without its data of the v2 API")
-	f.StringVar(&flags.rootPassword, "root-password-file", "", "file with the password of etcd's user root, if authentication is enabled")
-	f.StringVar(&flags.topology, "topology", "", "with hosts: external or stacked (default stacked if kubeadm runs etcd, else external)")
-	f.BoolVar(&flags.rehearse, "rehearse", false, "try the move with a copy on this machine, and change nothing")
-	f.BoolVar(&flags.undo, "undo", false, "return the cluster to its old members")
-	f.StringVar(&flags.binaryDir, "binary-dir", "", "install musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
-	f.IntVar(&flags.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
-	flags.timeout.addTo(f)
-	f.BoolVarP(&flags.yes, "yes", "y", false, "skip the confirmation")
+	f.StringVar(&o.flags.identityFile, "identity-file", "", "with hosts: SSH private key file")
+	f.StringVar(&o.flags.keepEtcd, "keep-etcd", "", "with hosts: keep running etcd, with the binary at this path")
+	f.StringVar(&o.flags.caKey, "ca-key", "", "CA key file, if the key is on no host")
+	f.BoolVar(&o.flags.newCA, "new-ca", false, "create a CA, although each client then needs new certificates")
+	f.BoolVar(&o.flags.dropV2, "drop-v2", false, "move the cluster without its data of the v2 API")
+	f.StringVar(&o.flags.rootPassword, "root-password-file", "", "file with the password of etcd's user root, if authentication is enabled")
+	f.StringVar(&o.flags.topology, "topology", "", "with hosts: external or stacked (default stacked if kubeadm runs etcd, else external)")
+	f.BoolVar(&o.flags.rehearse, "rehearse", false, "try the move with a copy on this machine, and change nothing")
+	f.BoolVar(&o.flags.undo, "undo", false, "return the cluster to its old members")
+	f.StringVar(&o.flags.BinaryDir, "binary-dir", "", "install musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
+	f.IntVar(&o.flags.Concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
+	o.flags.Timeout.AddTo(f)
+	f.BoolVarP(&o.flags.Yes, "yes", "y", false, "skip the confirmation")
 	return cmd
 }
 
+func (o *adoptOptions) run(ctx context.Context, args []string) error {
+	if err := o.flags.Check(); err != nil {
+		return err
+	}
+	if t := inventory.Topology(o.flags.topology); t != "" && t != inventory.External && t != inventory.Stacked {
+		return usage.Error(fmt.Errorf("invalid --topology %q", o.flags.topology), "use external or stacked")
+	}
+	if o.flags.rehearse && (o.flags.undo || o.flags.keepEtcd != "") {
+		return usage.Error(errors.New("--rehearse cannot be used with --undo or --keep-etcd"),
+			"omit one of the flags; a rehearsal tries the move to musterd")
+	}
+	if len(args) > 0 {
+		return o.inspectEtcd(ctx, args)
+	}
+	return o.adopt(ctx)
+}
+
 // inspectEtcd finds the etcd on the given hosts and writes its inventory.
-func (a *app) inspectEtcd(ctx context.Context, flags adoptFlags, args []string) error {
-	if flags.undo {
+func (o *adoptOptions) inspectEtcd(ctx context.Context, args []string) error {
+	if o.flags.undo {
 		return usage.Error(errors.New("--undo cannot be used with hosts"), "omit the hosts; muster adopt then uses the inventory")
 	}
-	how, err := flags.options()
+	how, err := o.flags.options()
 	if err != nil {
 		return err
 	}
-	file, err := a.oneFile()
+	file, err := o.inventory.OneFile()
 	if err != nil {
 		return err
 	}
-	if _, err := os.Lstat(file); err == nil && file != standardInput && !flags.rehearse {
-		return usage.Error(fmt.Errorf("%s already exists", file), "omit the hosts to take over the cluster in this inventory, or choose another file with --file")
+	if _, err := os.Lstat(file); err == nil && file != inventories.StandardInput && !o.flags.rehearse {
+		return usage.Error(fmt.Errorf("%s already exists", file),
+			"omit the hosts to take over the cluster in this inventory, or choose another file with --file")
 	}
 	name := "prod"
-	if len(a.selected) > 0 {
-		name = a.selected[0]
+	if len(o.inventory.Selected) > 0 {
+		name = o.inventory.Selected[0]
 	}
-	hosts, err := inventories.OfHosts(name, flags.identityFile, args)
+	hosts, err := inventories.OfHosts(name, o.flags.identityFile, args)
 	if err != nil {
 		return err
 	}
-	if flags.keepEtcd != "" {
-		if flags.keepEtcd, err = filepath.Abs(flags.keepEtcd); err != nil {
+	if o.flags.keepEtcd != "" {
+		if o.flags.keepEtcd, err = filepath.Abs(o.flags.keepEtcd); err != nil {
 			return err
 		}
 	}
-	var quiet reporter = &plainReporter{out: io.Discard}
-	etcd, err := provision.FindEtcd(ctx, hosts, a.options(ctx, flags.operationFlags, quiet), flags.keepEtcd, inventory.Topology(flags.topology))
+	quiet := progress.Plain(io.Discard)
+	etcd, err := provision.FindEtcd(ctx, hosts, o.runner.Options(ctx, o.flags.Flags, quiet), o.flags.keepEtcd,
+		inventory.Topology(o.flags.topology))
 	if err != nil {
-		return a.explain(err)
+		return o.errors.Explain(err)
 	}
-	text, cluster, takeover, err := a.checkFound(ctx, flags, how, etcd, file)
+	text, cluster, takeover, err := o.checkFound(ctx, how, etcd, file)
 	if err != nil {
 		return err
 	}
-	if flags.rehearse {
-		return a.rehearse(ctx, flags, how, cluster)
+	if o.flags.rehearse {
+		return o.rehearse(ctx, how, cluster)
 	}
 	event := foundEvent{Time: time.Now(), Kind: "found", Found: *takeover, Left: etcd.Left}
-	if err := a.print.Notice(event, output.Textf("%s%s%s%s", oldMembersText(*takeover), leftText(takeover.Dropped),
-		takeoverWarnings(*takeover), question.Adopt(cluster, *takeover, flags.dropV2).Text())); err != nil {
+	if err := o.io.Print.Notice(event, output.Textf("%s%s%s%s", oldMembersText(*takeover), leftText(takeover.Dropped),
+		takeoverWarnings(*takeover), question.Adopt(cluster, *takeover, o.flags.dropV2).Text())); err != nil {
 		return err
 	}
-	if file == standardInput {
-		_, err := a.out.Write(text)
+	if file == inventories.StandardInput {
+		_, err := o.io.Out.Write(text)
 		return err
 	}
 	if err := inventories.WriteNew(file, text); err != nil {
 		return err
 	}
-	fmt.Fprintf(a.err, "wrote %s; no host was changed\nnext: %s\n", file, flags.secondStep(file, takeover))
+	fmt.Fprintf(o.io.Err, "wrote %s; no host was changed\nnext: %s\n", file, o.flags.secondStep(file, takeover))
 	return nil
 }
 
 // checkFound returns the inventory of an etcd that was found, with a quota that fits its data.
-func (a *app) checkFound(
-	ctx context.Context, flags adoptFlags, how provision.AdoptOptions, etcd *provision.FoundEtcd, file string,
+func (o *adoptOptions) checkFound(
+	ctx context.Context, how provision.AdoptOptions, etcd *provision.FoundEtcd, file string,
 ) (text []byte, cluster *inventory.Cluster, takeover *provision.Takeover, err error) {
 	if text, err = inventories.Adopted(etcd); err != nil {
 		return nil, nil, nil, err
@@ -234,15 +257,15 @@ func (a *app) checkFound(
 	if err != nil {
 		return nil, nil, nil, fmt.Errorf("create an inventory of the etcd that was found: %w", err)
 	}
-	takeover, err = provision.CheckAdoptionWith(ctx, cluster, a.options(ctx, flags.operationFlags, &plainReporter{out: io.Discard}), how)
+	takeover, err = provision.CheckAdoptionWith(ctx, cluster, o.runner.Options(ctx, o.flags.Flags, progress.Plain(io.Discard)), how)
 	if refused, ok := errors.AsType[*provision.PreflightError](err); ok && refused.Quota > 0 && etcd.Inventory.Quota == "" {
 		etcd.SetQuota(refused.Quota)
-		fmt.Fprintf(a.err, "note: the inventory gets quota: %s, because %s\n", etcd.Inventory.Quota, refused.Problems[0].Text)
-		return a.checkFound(ctx, flags, how, etcd, file)
+		fmt.Fprintf(o.io.Err, "note: the inventory gets quota: %s, because %s\n", etcd.Inventory.Quota, refused.Problems[0].Text)
+		return o.checkFound(ctx, how, etcd, file)
 	}
-	printWarnings(a.err, warnings)
+	inventories.PrintWarnings(o.io.Err, warnings)
 	if err != nil {
-		return nil, nil, nil, a.explain(err)
+		return nil, nil, nil, o.errors.Explain(err)
 	}
 	return text, cluster, takeover, nil
 }
@@ -263,7 +286,8 @@ func oldMembersText(t provision.Takeover) string {
 		}
 		return b.String()
 	}
-	fmt.Fprintf(&b, "cluster %s runs etcd with %s, database size %s:\n", t.Cluster, count(len(t.Hosts), "member"), humanize.IBytes(uint64(max(t.Bytes, 0))))
+	fmt.Fprintf(&b, "cluster %s runs etcd with %s, database size %s:\n", t.Cluster, textfmt.Count(len(t.Hosts), "member"),
+		humanize.IBytes(uint64(max(t.Bytes, 0))))
 	for _, h := range t.Hosts {
 		state := "etcd " + h.Version
 		switch {
@@ -300,48 +324,51 @@ func leftText(left map[string]string) string {
 	return b.String()
 }
 
-func (a *app) adopt(ctx context.Context, flags adoptFlags) error {
-	cluster, err := a.loadInventory()
+func (o *adoptOptions) adopt(ctx context.Context) error {
+	cluster, err := o.inventory.Load()
 	if err != nil {
 		return err
 	}
-	how, err := flags.options()
+	how, err := o.flags.options()
 	if err != nil {
 		return err
 	}
-	if flags.rehearse {
-		return a.rehearse(ctx, flags, how, cluster)
+	if o.flags.rehearse {
+		return o.rehearse(ctx, how, cluster)
 	}
-	d := a.newDialog(hostNames(cluster))
+	d := o.runner.NewDialog(inventories.HostNames(cluster))
 	how.Confirm = func(ctx context.Context, t provision.Takeover) (bool, error) {
-		_ = a.print.Notice(nil, output.Textf("%s", takeoverWarnings(t)))
-		form := question.Adopt(cluster, t, flags.dropV2)
+		_ = o.io.Print.Notice(nil, output.Textf("%s", takeoverWarnings(t)))
+		form := question.Adopt(cluster, t, o.flags.dropV2)
 		form.Details = oldMembersText(t) + leftText(t.Dropped)
-		return d.ask(ctx, form, flags.consent())
+		return d.Ask(ctx, form, o.flags.Consent())
 	}
-	o := a.options(ctx, flags.operationFlags, d)
-	o.AskKubernetes = a.output == outputText
-	report, err := provision.Adopt(ctx, cluster, o, how)
-	if err := d.end(err); err != nil {
+	opts := o.runner.Options(ctx, o.flags.Flags, d)
+	opts.AskKubernetes = o.io.Format == output.Plain
+	report, err := provision.Adopt(ctx, cluster, opts, how)
+	if err := d.End(err); err != nil {
 		return err
 	}
-	return a.print.Line(adoptResult{newApplyResult(report.Changes, report.Elapsed, report.Status), report.Pause.Seconds()}, func(w io.Writer) {
-		if flags.undo {
-			fmt.Fprintf(w, "cluster %s is back on its old members: %s in %v%s\n", cluster.Name, count(report.Changes, "change"),
-				a.worked(report.Elapsed), pauseText(report.Pause))
-			return
-		}
-		fmt.Fprintf(w, "cluster %s is taken over and verified: %s in %v%s\n\n", cluster.Name, count(report.Changes, "change"),
-			a.worked(report.Elapsed), pauseText(report.Pause))
-		printMembers(w, report.Status)
-		fmt.Fprintf(w, "\nFrom now on only muster renews the certificates of etcd. kubeadm upgrade and kubeadm certs renew do not.\nTo keep them valid, %s\n", provision.RenewalAdvice(cluster))
-		advice := a.completer(len(a.selected) > 0, cluster)
-		if flags.newCA {
-			fmt.Fprintf(w, "\nEach client needs the URL %s and the files of: %s\n", cluster.Hosts[0].ClientURL(), advice.Complete("muster certs export --client app ./app-pki"))
-		}
-		fmt.Fprintf(w, "\nThe data is in %s; an undo needs the other files of the old etcd.\n", cluster.Hosts[0].Server.DataDir)
-		fmt.Fprint(w, "next: change the cluster with muster apply\n", remainingText(report.Remaining))
-	})
+	return o.io.Print.Line(adoptResult{view.NewResult(report.Changes, report.Elapsed, report.Status), report.Pause.Seconds()},
+		func(w io.Writer) {
+			if o.flags.undo {
+				fmt.Fprintf(w, "cluster %s is back on its old members: %s in %v%s\n", cluster.Name, textfmt.Count(report.Changes, "change"),
+					o.prompt.Worked(report.Elapsed), pauseText(report.Pause))
+				return
+			}
+			fmt.Fprintf(w, "cluster %s is taken over and verified: %s in %v%s\n\n", cluster.Name, textfmt.Count(report.Changes, "change"),
+				o.prompt.Worked(report.Elapsed), pauseText(report.Pause))
+			view.PrintMembers(w, report.Status)
+			fmt.Fprintf(w, "\nFrom now on only muster renews the certificates of etcd. kubeadm upgrade and kubeadm certs renew do not.\n"+
+				"To keep them valid, %s\n", provision.RenewalAdvice(cluster))
+			advice := o.inventory.Completer(len(o.inventory.Selected) > 0, cluster)
+			if o.flags.newCA {
+				fmt.Fprintf(w, "\nEach client needs the URL %s and the files of: %s\n", cluster.Hosts[0].ClientURL(),
+					advice.Complete("muster certs export --client app ./app-pki"))
+			}
+			fmt.Fprintf(w, "\nThe data is in %s; an undo needs the other files of the old etcd.\n", cluster.Hosts[0].Server.DataDir)
+			fmt.Fprint(w, "next: change the cluster with muster apply\n", view.RemainingText(report.Remaining))
+		})
 }
 
 func pauseText(pause time.Duration) string {
@@ -353,6 +380,6 @@ func pauseText(pause time.Duration) string {
 
 // adoptResult is the last line of adopt's JSON output.
 type adoptResult struct {
-	applyResult
+	view.Result
 	Pause float64 `json:"pauseSeconds"`
 }

@@ -1,4 +1,4 @@
-package main
+package setup
 
 import (
 	"context"
@@ -13,16 +13,16 @@ import (
 	"muster/provision/inventory"
 )
 
-func (a *app) rehearse(ctx context.Context, flags adoptFlags, how provision.AdoptOptions, cluster *inventory.Cluster) error {
-	r, err := provision.RehearseAdoptionWith(ctx, cluster, a.options(ctx, flags.operationFlags, a.lineReporter(a.err)), how)
+func (o *adoptOptions) rehearse(ctx context.Context, how provision.AdoptOptions, cluster *inventory.Cluster) error {
+	r, err := provision.RehearseAdoptionWith(ctx, cluster, o.runner.Options(ctx, o.flags.Flags, o.runner.Progress.Lines(o.io.Err)), how)
 	if err != nil {
-		return a.explain(err)
+		return o.errors.Explain(err)
 	}
 	result := struct {
 		Kind string `json:"kind"`
 		*provision.Rehearsal
 	}{"rehearsal", r}
-	if err := a.print.Line(result, func(w io.Writer) { printRehearsal(w, r) }); err != nil || r.Hash != "" {
+	if err := o.io.Print.Line(result, func(w io.Writer) { printRehearsal(w, r) }); err != nil || r.Hash != "" {
 		return err
 	}
 	return hint.Add(errors.New("the hashes were not compared, because etcd has compacted its revisions meanwhile"), "run the rehearsal again")
@@ -39,7 +39,8 @@ func printRehearsal(w io.Writer, r *provision.Rehearsal) {
 	fmt.Fprintf(w, "  hash    %s\n", hash)
 	fmt.Fprintf(w, "  size    %s as a snapshot, %s in musterd\n", size(r.SnapshotBytes), size(r.DatabaseBytes))
 	fmt.Fprintf(w, "  memory  %s after loading; clients add to that\n", size(r.MemoryBytes))
-	fmt.Fprintf(w, "  pause   about %.0f s without writes, estimated from %.1f s to save and %.1f s to load\n", r.PauseSeconds, r.SaveSeconds, r.LoadSeconds)
+	fmt.Fprintf(w, "  pause   about %.0f s without writes, estimated from %.1f s to save and %.1f s to load\n", r.PauseSeconds, r.SaveSeconds,
+		r.LoadSeconds)
 	fmt.Fprintf(w, "  flags   %d would be dropped\n\n", len(r.Dropped))
 	fmt.Fprintf(w, "%s%sThe copy is deleted, and no host was changed.\n", leftText(r.Dropped), takeoverWarnings(r.Takeover))
 }

@@ -1,32 +1,45 @@
-package main
+package setup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"path/filepath"
-	"slices"
-	"time"
 
-	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/internal/ui/paste"
-	"muster/cmd/muster/internal/ui/question"
+	"muster/cmd/muster/internal/cli"
+	"muster/cmd/muster/internal/fleet"
+	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/operation"
+	"muster/cmd/muster/internal/operation/apply"
+	"muster/cmd/muster/internal/ui/errortext"
+	"muster/cmd/muster/internal/ui/prompt"
+	"muster/cmd/muster/internal/ui/terminal"
 	"muster/cmd/muster/internal/usage"
-	"muster/provision"
-	"muster/provision/hint"
-	"muster/provision/inventory"
-	"muster/provision/plan"
 	"muster/provision/remote"
-	"muster/templates/shellword"
 )
 
-func newApplyCommand(a *app) *cobra.Command {
-	var flags operationFlags
-	var dryRun bool
+// applyOptions has the flags of muster apply, and what it works with.
+type applyOptions struct {
+	io        *terminal.Streams
+	prompt    *prompt.Prompter
+	inventory *inventories.Loader
+	runner    *operation.Runner
+	fleet     *fleet.Runner
+	applier   *apply.Applier
+	// plan runs instead with --dry-run.
+	plan *planOptions
+
+	flags  operation.Flags
+	dryRun bool
+}
+
+// NewApplyCommand returns the command muster apply.
+func NewApplyCommand(factory *cli.Factory) *cobra.Command {
+	o := &applyOptions{
+		io: factory.IO, prompt: factory.Prompt, inventory: factory.Inventory, runner: factory.Runner, fleet: factory.Fleet,
+		applier: apply.New(factory.IO, factory.Prompt, factory.Inventory, factory.Runner), plan: newPlanOptions(factory),
+	}
 	cmd := &cobra.Command{
 		Use:        "apply",
 		SuggestFor: []string{"install", "upgrade", "update", "up", "deploy"},
@@ -64,208 +77,54 @@ inventory, and resumes a run that failed or was killed.
 An inventory can have several clusters, one per YAML document, and --file can be
 a directory or be repeated. apply works on all clusters in parallel; a cluster
 that fails does not stop the others.`,
-		Args: noArguments,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if !dryRun {
-				return a.applyAll(cmd.Context(), flags)
-			}
-			if err := a.plan(cmd.Context(), flags); !errors.Is(err, errDrift) {
-				return err
-			}
-			return nil
-		},
+		Args: cli.NoArguments,
+		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context()) },
 	}
-	flags.forApply(cmd)
-	cmd.Flags().BoolVar(&flags.newCluster, "new-cluster", false, newClusterUsage)
-	cmd.Flags().BoolVar(&flags.downgrade, "allow-downgrade", false, downgradeUsage)
-	flags.addAllowProblems(cmd)
-	flags.addLose(cmd.Flags(), nothingMore)
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print the plan and change nothing, as muster plan does; the exit code is 0 also if there are changes")
+	o.flags.AddApplyFlags(cmd)
+	cmd.Flags().BoolVar(&o.flags.NewCluster, "new-cluster", false, newClusterUsage)
+	cmd.Flags().BoolVar(&o.flags.Downgrade, "allow-downgrade", false, cli.DowngradeUsage)
+	o.flags.AddAllowProblems(cmd)
+	o.flags.AddLose(cmd.Flags(), operation.NothingMore)
+	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false,
+		"print the plan and change nothing, as muster plan does; the exit code is 0 also if there are changes")
 	return cmd
+}
+
+func (o *applyOptions) run(ctx context.Context) error {
+	if !o.dryRun {
+		return o.applyAll(ctx)
+	}
+	o.plan.flags = o.flags
+	if err := o.plan.run(ctx); !errors.Is(err, errortext.ErrDrift) {
+		return err
+	}
+	return nil
 }
 
 const newClusterUsage = "create an empty cluster on hosts without data, although this cluster existed before, or may have"
 
-const downgradeUsage = "go back from a release that is newer than this muster"
-
-// forApply defines the flags of apply and replace.
-func (f *operationFlags) forApply(cmd *cobra.Command) {
-	set := cmd.Flags()
-	set.StringVar(&f.binaryDir, "binary-dir", "", "install musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
-	set.IntVar(&f.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
-	f.timeout.addTo(set)
-	set.BoolVarP(&f.yes, "yes", "y", false, "skip the confirmation")
-	f.addOutage(set, "that all members stop for a change of the server")
-	f.addRisks(set)
-	set.StringVar(&f.approved, "plan", "", "apply only the plan with this fingerprint, which muster plan prints, and skip the confirmation")
-}
-
 // applyAll applies the inventory of every cluster.
-func (a *app) applyAll(ctx context.Context, flags operationFlags) error {
-	if err := flags.check(); err != nil {
+func (o *applyOptions) applyAll(ctx context.Context) error {
+	if err := o.flags.Check(); err != nil {
 		return err
 	}
-	clusters, err := a.loadInventories()
+	clusters, err := o.inventory.LoadAll()
 	if err == nil {
-		err = flags.checkNames(clusters...)
+		err = o.flags.CheckNames(clusters...)
 	}
 	switch {
 	case err != nil:
 		return err
-	case len(clusters) > 1 && len(flags.risks) > 0:
-		return usage.Error(fmt.Errorf("--%s is for one cluster, but the inventory has %d", riskFlag, len(clusters)),
+	case len(clusters) > 1 && len(o.flags.Risks) > 0:
+		return usage.Error(fmt.Errorf("--%s is for one cluster, but the inventory has %d", operation.RiskFlag, len(clusters)),
 			"select that cluster with --cluster")
 	case len(clusters) > 1:
-		a.briefProgress = true
-		return a.applyFleet(ctx, flags, clusters)
+		o.runner.Progress.Brief = true
+		return o.applyFleet(ctx, clusters)
 	}
-	if flags.kept == nil { // the run with the corrected inventory uses the uploads of this one
-		flags.kept = new(remote.Kept)
-		defer flags.kept.Close()
+	if o.flags.Kept == nil { // the run with the corrected inventory uses the uploads of this one
+		o.flags.Kept = new(remote.Kept)
+		defer o.flags.Kept.Close()
 	}
-	return a.applyAtOwnAddresses(ctx, flags, clusters[0], a.apply(ctx, flags, clusters[0], nil))
-}
-
-// apply runs apply, or replace for some hosts, and prints the result.
-func (a *app) apply(ctx context.Context, flags operationFlags, cluster *inventory.Cluster, replaced []string) error {
-	a.briefProgress = true
-	d := a.newDialog(hostNames(cluster))
-	d.plans = true
-	o := a.options(ctx, flags, d)
-	strict := len(replaced) == 0 && !flags.problemsOK // a replacement is one step of a repair
-	o.AskKubernetes, o.AwaitHealth = true, strict
-	isNew := false
-	o.Approved, o.Show = flags.approved, func(p *plan.Plan) {
-		isNew = isNew || createsCluster(cluster, p)
-		if !flags.asks() && !p.Empty() && !a.live() { // a prompt has shown the plan, and a live display replaces it
-			_ = a.print.Notice(newPlanEvent(p), func(w io.Writer) { a.writePlan(w, w, cluster, p) })
-		}
-		d.resume()
-	}
-	keys := keyOffer{app: a, cluster: cluster, open: flags.asks() && a.canPrompt()}
-	if flags.asks() {
-		o.Confirm = func(ctx context.Context, p *plan.Plan) (bool, error) {
-			d.stop(false) // a further plan
-			if err := keys.beforePlan(ctx, p); err != nil {
-				return false, err
-			}
-			return a.confirmPlan(ctx, cluster, p, replaced)
-		}
-	}
-	report, err := provision.ReplaceHosts(ctx, cluster, o, replaced) // without hosts it is Apply
-	d.stop(err == nil)
-	if changed, failed := keys.afterRun(ctx, err); failed != nil {
-		return failed
-	} else if changed != nil {
-		flags.newCluster = flags.newCluster && err != nil
-		return a.apply(ctx, flags, changed, replaced)
-	}
-	if errors.Is(err, provision.ErrNotNew) {
-		err = usage.Error(fmt.Errorf("%w: cluster %s exists", provision.ErrNotNew, cluster.Name), hint.Of(err))
-	}
-	if err != nil && len(replaced) > 0 {
-		err = cmp.Or(a.notInstalled(ctx, cluster), err)
-	}
-	if err := d.end(err); err != nil {
-		return err
-	}
-	err = a.print.Line(newAppliedResult(a.advice, report), func(w io.Writer) { a.printApplied(w, cluster, report, isNew) })
-	if err != nil || !strict {
-		return err
-	}
-	return remainingError(len(report.Problems()) + len(report.OutdatedLists))
-}
-
-// appliedResult is the last line of the JSON output of apply and replace.
-type appliedResult struct {
-	applyResult
-	Open []provision.Finding `json:"open,omitempty"`
-	// Endpoints are the client URLs of the members, if the run has changed them.
-	Endpoints     []string `json:"endpoints,omitempty"`
-	OutdatedLists []string `json:"outdatedLists,omitempty"`
-	// Problems are those that status still reports.
-	Problems []provision.Finding `json:"problems,omitempty"`
-}
-
-func newAppliedResult(advice paste.Completer, r *provision.Report) appliedResult {
-	completeFindings(advice, r.Open)
-	problems := r.Problems()
-	completeFindings(advice, problems)
-	return appliedResult{newApplyResult(r.Changes, r.Elapsed, r.Status), r.Open, r.Endpoints, r.OutdatedLists, problems}
-}
-
-// errDeclined is returned when the operator does not confirm.
-var errDeclined = errors.New("not confirmed; nothing was changed")
-
-// errNoTerminal is the cause when a command needs a confirmation and cannot ask
-// for it.
-var errNoTerminal = errors.New("muster asks for confirmation, but standard input is not a terminal")
-
-var errApplyUnconfirmed = usage.Error(errNoTerminal, "run it on a terminal, or pass --yes; muster plan shows the changes")
-
-// planEvent is the line of apply's JSON output with the plan.
-type planEvent struct {
-	Time        time.Time  `json:"time"`
-	Kind        string     `json:"kind"`
-	Plan        *plan.Plan `json:"plan"`
-	Fingerprint string     `json:"fingerprint"`
-}
-
-func newPlanEvent(p *plan.Plan) planEvent {
-	return planEvent{Time: time.Now(), Kind: "plan", Plan: p, Fingerprint: p.Fingerprint()}
-}
-
-// confirmPlan shows the plan and asks for confirmation.
-func (a *app) confirmPlan(ctx context.Context, cluster *inventory.Cluster, p *plan.Plan, replaced []string) (bool, error) {
-	if p.Overview.Harmful { // the question about that harm follows, and stands for this one
-		if changes := *p; a.canPrompt() {
-			changes.Risks = slices.DeleteFunc(slices.Clone(p.Risks), func(r plan.Risk) bool { return r.Flag != "--yes" }) // it lists the others
-			a.writePlan(a.err, a.err, cluster, &changes)
-		}
-		return true, nil
-	}
-	if !a.canPrompt() {
-		return false, errApplyUnconfirmed
-	}
-	if len(replaced) == 0 {
-		a.writePlan(a.err, a.err, cluster, p)
-		return a.askYes(ctx, fmt.Sprintf("cluster %s: %s. Continue? [y/N] ", p.Cluster, p.Summary()))
-	}
-	form, listed := question.Replace(cluster, replaced, p)
-	if !a.brief(a.err) {
-		listed = p
-	}
-	a.writePlan(a.err, a.err, cluster, listed)
-	return a.ask(ctx, form, consent{})
-}
-
-// applyResult has the fields of every result in JSON output.
-type applyResult struct {
-	Time    time.Time        `json:"time"`
-	Kind    string           `json:"kind"`
-	Changes int              `json:"changes"`
-	Seconds float64          `json:"seconds"`
-	Status  provision.Status `json:"status"`
-}
-
-func newApplyResult(changes int, took time.Duration, status provision.Status) applyResult {
-	return applyResult{Time: time.Now(), Kind: "result", Changes: changes, Seconds: took.Seconds(), Status: status}
-}
-
-func count(n int, what string) string { return fmt.Sprint(n, " ", english.PluralWord(n, what, "")) }
-
-// fromHere returns a command that lists the members from the workstation.
-func fromHere(flags string) string {
-	return invocation("muster") + " ctl " + flags + " -- member list -w table"
-}
-
-// onController returns the same for a controller, with the files installed there.
-func onController(cluster *inventory.Cluster) string {
-	const client = "healthcheck-client"
-	dir, program := provision.HostPKIDir(cluster), "etcdctl"
-	if cluster.Instance != "" { // it installs no link
-		program = "musterctl-" + cluster.Instance
-	}
-	return shellword.Join(program, "--endpoints", cluster.Hosts[0].ClientURL(), "--cacert", filepath.Join(dir, "ca.crt"),
-		"--cert", filepath.Join(dir, client+".crt"), "--key", filepath.Join(dir, client+".key"), "member", "list", "-w", "table")
+	return o.applyAtOwnAddresses(ctx, clusters[0], o.applier.Run(ctx, o.flags, clusters[0], nil))
 }

@@ -1,4 +1,4 @@
-package main
+package setup
 
 import (
 	"context"
@@ -11,21 +11,22 @@ import (
 
 // applyAtOwnAddresses takes the result of apply. If new hosts do not have the addresses of the
 // inventory, as behind the NAT of a cloud, it writes their own ones there and applies again.
-func (a *app) applyAtOwnAddresses(ctx context.Context, flags operationFlags, cluster *inventory.Cluster, result error) error {
+func (o *applyOptions) applyAtOwnAddresses(ctx context.Context, cluster *inventory.Cluster, result error) error {
 	completed := inventories.Complete(cluster, result)
-	if completed == nil || flags.approved != "" || flags.asks() && !a.canPrompt() {
+	if completed == nil || o.flags.Approved != "" || o.flags.Asks() && !o.prompt.CanPrompt() {
 		return result
 	}
-	fmt.Fprintf(a.err, "the members cannot use the addresses in the inventory; the hosts reach each other at these:\n  %s\n", strings.Join(completed.Added, "\n  "))
-	if flags.asks() {
-		if yes, _ := a.askYes(ctx, fmt.Sprintf("Write them to %s as internalAddress? [y/N] ", cluster.File())); !yes {
+	fmt.Fprintf(o.io.Err, "the members cannot use the addresses in the inventory; the hosts reach each other at these:\n  %s\n",
+		strings.Join(completed.Added, "\n  "))
+	if o.flags.Asks() {
+		if yes, _ := o.prompt.AskYes(ctx, fmt.Sprintf("Write them to %s as internalAddress? [y/N] ", cluster.File())); !yes {
 			return result
 		}
 	}
 	if err := completed.Save(); err != nil {
-		fmt.Fprintf(a.err, "warning: %v\n", err)
+		fmt.Fprintf(o.io.Err, "warning: %v\n", err)
 		return result
 	}
-	fmt.Fprintf(a.err, "wrote them to %s as internalAddress\n", cluster.File())
-	return a.applyAll(ctx, flags)
+	fmt.Fprintf(o.io.Err, "wrote them to %s as internalAddress\n", cluster.File())
+	return o.applyAll(ctx)
 }

@@ -1,4 +1,4 @@
-package main
+package setup
 
 import (
 	"context"
@@ -16,6 +16,16 @@ import (
 	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/cli"
+	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/operation"
+	"muster/cmd/muster/internal/ui/errortext"
+	"muster/cmd/muster/internal/ui/output"
+	"muster/cmd/muster/internal/ui/paste"
+	"muster/cmd/muster/internal/ui/progress"
+	"muster/cmd/muster/internal/ui/terminal"
+	"muster/cmd/muster/internal/ui/textfmt"
+	"muster/cmd/muster/internal/ui/view"
 	"muster/cmd/muster/internal/usage"
 	"muster/pki"
 	"muster/provision"
@@ -25,8 +35,21 @@ import (
 	"muster/templates/shellword"
 )
 
-func newDemoCommand(a *app) *cobra.Command {
-	d := &demo{app: a}
+// demoOptions has the flags of muster demo, and what it works with.
+type demoOptions struct {
+	io        *terminal.Streams
+	errors    *errortext.Printer
+	inventory *inventories.Loader
+	runner    *operation.Runner
+
+	once      bool
+	count     int
+	binaryDir string
+}
+
+// NewDemoCommand returns the command muster demo.
+func NewDemoCommand(factory *cli.Factory) *cobra.Command {
+	o := &demoOptions{io: factory.IO, errors: factory.Errors, inventory: factory.Inventory, runner: factory.Runner}
 	cmd := &cobra.Command{
 		Use:     "demo",
 		Short:   "try muster with a complete cluster on this machine",
@@ -37,31 +60,24 @@ members, writes a value and reads it back.
 
 The cluster runs until Ctrl-C; then demo removes all its files. It changes nothing
 else on this machine and does not need root.`,
-		Args: noArguments,
-		RunE: func(cmd *cobra.Command, _ []string) error { return d.run(cmd.Context()) },
+		Args: cli.NoArguments,
+		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context()) },
 	}
-	cmd.Flags().BoolVar(&d.once, "once", false, "exit after the demonstration instead of waiting for Ctrl-C")
-	cmd.Flags().IntVar(&d.count, "hosts", 3, "number of hosts to start")
-	cmd.Flags().StringVar(&d.binaryDir, "binary-dir", "", "install musterd and musterctl from this directory (default: those that belong to this muster)")
+	cmd.Flags().BoolVar(&o.once, "once", false, "exit after the demonstration instead of waiting for Ctrl-C")
+	cmd.Flags().IntVar(&o.count, "hosts", 3, "number of hosts to start")
+	cmd.Flags().StringVar(&o.binaryDir, "binary-dir", "",
+		"install musterd and musterctl from this directory (default: those that belong to this muster)")
 	return cmd
 }
 
-// demo is one run of muster demo.
-type demo struct {
-	*app
-	once      bool
-	count     int
-	binaryDir string
-}
-
-func (d *demo) run(ctx context.Context) (err error) {
-	if d.output == outputJSON {
+func (o *demoOptions) run(ctx context.Context) (err error) {
+	if o.io.Format == output.JSON {
 		return usage.Error(
 			errors.New("demo has no JSON output"),
 			"omit --output json; muster apply and muster status support it")
 	}
-	if d.count < 1 {
-		return usage.Error(fmt.Errorf("invalid --hosts %d", d.count), "use a number of hosts, 1 or more")
+	if o.count < 1 {
+		return usage.Error(fmt.Errorf("invalid --hosts %d", o.count), "use a number of hosts, 1 or more")
 	}
 	if runtime.GOOS != "linux" {
 		return usage.Error(
@@ -73,66 +89,67 @@ func (d *demo) run(ctx context.Context) (err error) {
 		return fmt.Errorf("create a directory for the demo: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	hosts, err := simulated.StartCluster(simulated.ClusterOptions{Dir: dir, Hosts: d.count, Name: "demo", Lenient: true, Log: d.log})
+	hosts, err := simulated.StartCluster(simulated.ClusterOptions{Dir: dir, Hosts: o.count, Name: "demo", Lenient: true, Log: o.runner.Log})
 	if err != nil {
 		return fmt.Errorf("start the simulated hosts: %w", err)
 	}
 	defer func() { err = errors.Join(err, hosts.Close()) }()
 
-	d.say("%s running: SSH servers in this process, each with its own files and units.\n",
+	o.say("%s running: SSH servers in this process, each with its own files and units.\n",
 		english.Plural(len(hosts.Hosts), "simulated host is", "simulated hosts are"))
-	cluster, err := d.install(ctx, hosts)
+	cluster, err := o.install(ctx, hosts)
 	if err != nil {
 		return err
 	}
-	if err := d.writeAndRead(ctx, cluster); err != nil {
+	if err := o.writeAndRead(ctx, cluster); err != nil {
 		return err
 	}
-	d.explain(hosts.Inventory, cluster)
-	if !d.once {
-		d.say("Ctrl-C stops the cluster and removes %s.", dir)
+	o.explain(hosts.Inventory, cluster)
+	if !o.once {
+		o.say("Ctrl-C stops the cluster and removes %s.", dir)
 		<-ctx.Done()
-		d.say("")
+		o.say("")
 	}
-	d.say("stopped; all files of the demo are removed.")
+	o.say("stopped; all files of the demo are removed.")
 	return nil
 }
 
 // say prints one line. It ignores write errors.
-func (d *demo) say(format string, args ...any) { fmt.Fprintf(d.out, format+"\n", args...) }
+func (o *demoOptions) say(format string, args ...any) { fmt.Fprintf(o.io.Out, format+"\n", args...) }
 
 // install does what muster apply does.
-func (d *demo) install(ctx context.Context, hosts *simulated.Cluster) (*inventory.Cluster, error) {
-	d.files = []string{hosts.Inventory}
-	cluster, err := d.loadInventory()
+func (o *demoOptions) install(ctx context.Context, hosts *simulated.Cluster) (*inventory.Cluster, error) {
+	o.inventory.Files = []string{hosts.Inventory}
+	cluster, err := o.inventory.Load()
 	if err != nil {
 		return nil, err
 	}
-	d.say("$ muster apply -f %s", shellword.Quote(hosts.Inventory))
-	r := stepLines(d.err)
-	if d.live() {
-		r = d.newReporter(hostNames(cluster))
+	o.say("$ muster apply -f %s", shellword.Quote(hosts.Inventory))
+	r := stepLines(o.io.Err)
+	if o.io.Live() {
+		r = o.runner.Progress.Start(inventories.HostNames(cluster))
 	}
-	opts := d.options(ctx, operationFlags{binaryDir: d.binaryDir}, r)
+	opts := o.runner.Options(ctx, operation.Flags{BinaryDir: o.binaryDir}, r)
 	// Ignore the operator's own ssh configuration and agent.
 	opts.SSH.SSHDir, opts.SSH.ConfigFiles, opts.SSH.AgentSocket = filepath.Dir(hosts.Inventory), []string{}, "none"
 	report, err := provision.Apply(ctx, cluster, opts)
-	r.stop(err == nil)
+	r.Stop(err == nil)
 	if err != nil {
-		return nil, d.app.explain(err)
+		return nil, o.errors.Explain(err)
 	}
-	d.say("cluster %s is verified: %s in %v\n", cluster.Name, count(report.Changes, "change"), report.Elapsed.Round(10*time.Millisecond))
-	printMembers(d.out, report.Status)
-	d.say("")
+	o.say("cluster %s is verified: %s in %v\n", cluster.Name, textfmt.Count(report.Changes, "change"),
+		report.Elapsed.Round(10*time.Millisecond))
+	view.PrintMembers(o.io.Out, report.Status)
+	o.say("")
 	return cluster, nil
 }
 
 // stepLines reports warnings, failures, and one line for each step that changes something or waits.
-func stepLines(w io.Writer) reporter {
-	plain := &plainReporter{out: w}
+func stepLines(w io.Writer) progress.Reporter {
+	plain := progress.Plain(w)
 	var seen sync.Map
-	return reporterFunc(func(e provision.Event) {
-		if isTrouble(e) {
+	return progress.Func(func(e provision.Event) {
+		if progress.IsTrouble(e) {
 			plain.Report(e)
 		} else if e.Kind == provision.EventChanged || e.Kind == provision.EventStarted && e.Display().Waits {
 			if _, again := seen.LoadOrStore(e.Step, true); !again {
@@ -149,7 +166,7 @@ const (
 	demoLimit = 10 * time.Second
 )
 
-func (d *demo) writeAndRead(ctx context.Context, cluster *inventory.Cluster) error {
+func (o *demoOptions) writeAndRead(ctx context.Context, cluster *inventory.Cluster) error {
 	ctx, cancel := context.WithTimeout(ctx, demoLimit)
 	defer cancel()
 	ca, pair, err := pki.OpenClient(cluster.PKI.Dir)
@@ -177,7 +194,7 @@ func (d *demo) writeAndRead(ctx context.Context, cluster *inventory.Cluster) err
 			started++
 		}
 	}
-	d.say("%d of %d members started", started, len(list.Members))
+	o.say("%d of %d members started", started, len(list.Members))
 	put, err := writer.Put(ctx, demoKey, demoValue)
 	if err != nil {
 		return fmt.Errorf("put %s through %s: %w", demoKey, first.Name, err)
@@ -194,27 +211,27 @@ func (d *demo) writeAndRead(ctx context.Context, cluster *inventory.Cluster) err
 	if len(got.Kvs) != 1 || string(got.Kvs[0].Value) != demoValue {
 		return fmt.Errorf("%s does not return the value that %s acknowledged: %v", last.Name, first.Name, got.Kvs)
 	}
-	d.say("put %s %q through %s, over mutual TLS: revision %d", demoKey, demoValue, first.Name, put.Header.Revision)
-	d.say("get %s through %s: %q\n", demoKey, last.Name, got.Kvs[0].Value)
+	o.say("put %s %q through %s, over mutual TLS: revision %d", demoKey, demoValue, first.Name, put.Header.Revision)
+	o.say("get %s through %s: %q\n", demoKey, last.Name, got.Kvs[0].Value)
 	return nil
 }
 
 // explain prints how to use the cluster.
-func (d *demo) explain(file string, cluster *inventory.Cluster) {
+func (o *demoOptions) explain(file string, cluster *inventory.Cluster) {
 	endpoints := make([]string, len(cluster.Hosts))
 	for i, h := range cluster.Hosts {
 		endpoints[i] = h.ClientURL()
 	}
 	condition := ""
-	if d.once {
+	if o.once {
 		condition = "without --once, the cluster keeps running: "
 	}
-	d.say("%suse it from another terminal with etcdctl, or with musterctl, which is the same:", condition)
-	d.say("  export ETCDCTL_ENDPOINTS=%s", strings.Join(endpoints, ","))
-	d.say("  export ETCDCTL_CACERT=%s", shellword.Quote(filepath.Join(cluster.PKI.Dir, "ca.crt")))
-	d.say("  export ETCDCTL_CERT=%s", shellword.Quote(filepath.Join(cluster.PKI.Dir, "healthcheck-client.crt")))
-	d.say("  export ETCDCTL_KEY=%s", shellword.Quote(filepath.Join(cluster.PKI.Dir, "healthcheck-client.key")))
-	d.say("  %s member list -w table", invocation("musterctl"))
-	d.say("  %s get %s", invocation("musterctl"), demoKey)
-	d.say("  %s status -f %s\n", invocation("muster"), shellword.Quote(file))
+	o.say("%suse it from another terminal with etcdctl, or with musterctl, which is the same:", condition)
+	o.say("  export ETCDCTL_ENDPOINTS=%s", strings.Join(endpoints, ","))
+	o.say("  export ETCDCTL_CACERT=%s", shellword.Quote(filepath.Join(cluster.PKI.Dir, "ca.crt")))
+	o.say("  export ETCDCTL_CERT=%s", shellword.Quote(filepath.Join(cluster.PKI.Dir, "healthcheck-client.crt")))
+	o.say("  export ETCDCTL_KEY=%s", shellword.Quote(filepath.Join(cluster.PKI.Dir, "healthcheck-client.key")))
+	o.say("  %s member list -w table", paste.Invocation("musterctl"))
+	o.say("  %s get %s", paste.Invocation("musterctl"), demoKey)
+	o.say("  %s status -f %s\n", paste.Invocation("muster"), shellword.Quote(file))
 }

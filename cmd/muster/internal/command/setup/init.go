@@ -1,4 +1,4 @@
-package main
+package setup
 
 import (
 	"errors"
@@ -7,12 +7,23 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/cli"
 	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/ui/terminal"
 	"muster/cmd/muster/internal/usage"
 )
 
-func newInitCommand(a *app) *cobra.Command {
-	var starter inventories.Starter
+// initOptions has the flags of muster init, and what it works with.
+type initOptions struct {
+	io        *terminal.Streams
+	inventory *inventories.Loader
+
+	starter inventories.Starter
+}
+
+// NewInitCommand returns the command muster init.
+func NewInitCommand(factory *cli.Factory) *cobra.Command {
+	o := &initOptions{io: factory.IO, inventory: factory.Inventory}
 	cmd := &cobra.Command{
 		Use:   "init [user@]address[:port]...",
 		Short: "write a starter inventory",
@@ -34,40 +45,42 @@ With --server-binary the hosts run that etcd. It writes no continuous backup, so
 			return nil
 		},
 		RunE: func(_ *cobra.Command, args []string) error {
-			starter.Hosts = args
-			return a.init(starter)
+			o.starter.Hosts = args
+			return o.run()
 		},
 	}
-	cmd.Flags().StringVar(&starter.Name, "cluster", "prod", "name of the cluster")
-	cmd.Flags().StringVar(&starter.IdentityFile, "identity-file", "", "SSH private key file")
-	cmd.Flags().StringVar(&starter.Topology, "topology", "", "external (systemd runs the members; the default) or stacked (static pods on the control plane)")
-	cmd.Flags().StringSliceVar(&starter.APIServers, "apiserver", nil, "machine that runs a kube-apiserver, as [user@]address[:SSH port]; can be repeated")
-	cmd.Flags().StringVar(&starter.BackupTo, "backup-to", "",
+	cmd.Flags().StringVar(&o.starter.Name, "cluster", "prod", "name of the cluster")
+	cmd.Flags().StringVar(&o.starter.IdentityFile, "identity-file", "", "SSH private key file")
+	cmd.Flags().StringVar(&o.starter.Topology, "topology", "",
+		"external (systemd runs the members; the default) or stacked (static pods on the control plane)")
+	cmd.Flags().StringSliceVar(&o.starter.APIServers, "apiserver", nil,
+		"machine that runs a kube-apiserver, as [user@]address[:SSH port]; can be repeated")
+	cmd.Flags().StringVar(&o.starter.BackupTo, "backup-to", "",
 		"backup location: s3://BUCKET/PREFIX, or in the external topology a directory that all hosts share")
-	cmd.Flags().StringVar(&starter.ServerBinary, "server-binary", "", "etcd for Linux that the hosts run instead of musterd")
+	cmd.Flags().StringVar(&o.starter.ServerBinary, "server-binary", "", "etcd for Linux that the hosts run instead of musterd")
 	return cmd
 }
 
-func (a *app) init(starter inventories.Starter) error {
-	text, err := starter.Render()
+func (o *initOptions) run() error {
+	text, err := o.starter.Render()
 	if err != nil {
 		return err
 	}
-	file, err := a.oneFile()
+	file, err := o.inventory.OneFile()
 	if err != nil {
 		return err
 	}
-	if file == standardInput {
-		_, err := a.out.Write(text)
+	if file == inventories.StandardInput {
+		_, err := o.io.Out.Write(text)
 		return err
 	}
 	if err := inventories.WriteNew(file, text); err != nil {
 		return err
 	}
-	fmt.Fprintf(a.err, "wrote %s\n", file)
-	if strings.Contains(starter.BackupTo, "://") {
-		fmt.Fprintln(a.err, "first set backup.endpoint and backup.credentials there, unless the hosts have a role on AWS")
+	fmt.Fprintf(o.io.Err, "wrote %s\n", file)
+	if strings.Contains(o.starter.BackupTo, "://") {
+		fmt.Fprintln(o.io.Err, "first set backup.endpoint and backup.credentials there, unless the hosts have a role on AWS")
 	}
-	fmt.Fprintf(a.err, "next: %s\n", a.completer(false).Complete("muster apply"))
+	fmt.Fprintf(o.io.Err, "next: %s\n", o.inventory.Completer(false).Complete("muster apply"))
 	return nil
 }

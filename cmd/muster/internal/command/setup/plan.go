@@ -1,33 +1,44 @@
-package main
+package setup
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/cli"
+	"muster/cmd/muster/internal/fleet"
 	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/operation"
+	"muster/cmd/muster/internal/ui/errortext"
+	"muster/cmd/muster/internal/ui/progress"
+	"muster/cmd/muster/internal/ui/terminal"
+	"muster/cmd/muster/internal/ui/view"
 	"muster/provision"
-	"muster/provision/inventory"
 	"muster/provision/plan"
-	"muster/templates/shellword"
 )
 
-// exitDrift is the exit code of plan when there are changes to make. All its
-// errors exit with exitFailed, so that a script can tell them apart.
-const exitDrift = 2
+// planOptions has the flags of muster plan, and what it works with.
+type planOptions struct {
+	io        *terminal.Streams
+	errors    *errortext.Printer
+	inventory *inventories.Loader
+	runner    *operation.Runner
+	fleet     *fleet.Runner
 
-// errDrift makes plan exit with exitDrift. It is not printed.
-var errDrift = errors.New("there are changes to make")
+	flags operation.Flags
+}
 
-const planName = "plan"
+func newPlanOptions(factory *cli.Factory) *planOptions {
+	return &planOptions{io: factory.IO, errors: factory.Errors, inventory: factory.Inventory, runner: factory.Runner, fleet: factory.Fleet}
+}
 
-func newPlanCommand(a *app) *cobra.Command {
-	var flags operationFlags
+// NewPlanCommand returns the command muster plan.
+func NewPlanCommand(factory *cli.Factory) *cobra.Command {
+	o := newPlanOptions(factory)
 	cmd := &cobra.Command{
-		Use:     planName,
+		Use:     "plan",
 		Short:   "show what apply would change, without changing anything",
 		Example: "  muster plan\n  muster plan -o wide",
 		Long: `plan compares every host with the inventory and prints what apply would change:
@@ -43,70 +54,57 @@ With several clusters it prints every plan. If one of them fails, the exit code
 is 1.
 
 exit codes: 0 nothing to do, 2 changes to make, 1 the plan failed or leaves out a host`,
-		Args: noArguments,
-		RunE: func(cmd *cobra.Command, _ []string) error { return a.plan(cmd.Context(), flags) },
+		Args: cli.NoArguments,
+		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context()) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&flags.binaryDir, "binary-dir", "", "compare with musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
-	f.IntVar(&flags.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to read in parallel")
-	f.BoolVar(&flags.newCluster, "new-cluster", false, newClusterUsage)
-	flags.addOutage(f, "a change of the server, which plan refuses otherwise")
-	flags.addLose(f, nothingMore)
-	f.BoolVar(&flags.downgrade, "allow-downgrade", false, downgradeUsage)
+	f.StringVar(&o.flags.BinaryDir, "binary-dir", "", "compare with musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
+	f.IntVar(&o.flags.Concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to read in parallel")
+	f.BoolVar(&o.flags.NewCluster, "new-cluster", false, newClusterUsage)
+	o.flags.AddOutage(f, "a change of the server, which plan refuses otherwise")
+	o.flags.AddLose(f, operation.NothingMore)
+	f.BoolVar(&o.flags.Downgrade, "allow-downgrade", false, cli.DowngradeUsage)
 	return cmd
 }
 
-func (a *app) plan(ctx context.Context, flags operationFlags) error {
-	if err := flags.check(); err != nil {
+func (o *planOptions) run(ctx context.Context) error {
+	if err := o.flags.Check(); err != nil {
 		return err
 	}
-	clusters, err := a.loadInventories()
+	clusters, err := o.inventory.LoadAll()
 	if err == nil {
-		err = flags.checkNames(clusters...)
+		err = o.flags.CheckNames(clusters...)
 	}
 	switch {
 	case err != nil:
 		return err
 	case len(clusters) > 1:
-		return a.planFleet(ctx, flags, clusters)
+		return o.planFleet(ctx, clusters)
 	}
 	cluster := clusters[0]
-	p, failed := provision.Plan(ctx, cluster, a.options(ctx, flags, only(a.err, isTrouble)))
+	p, failed := provision.Plan(ctx, cluster, o.runner.Options(ctx, o.flags, progress.Only(o.io.Err, progress.IsTrouble)))
 	if p == nil {
-		return a.explain(failed)
+		return o.errors.Explain(failed)
 	}
-	err = a.print.Document(planJSON{p, p.Fingerprint()}, func(w io.Writer) {
-		a.writePlan(w, a.out, cluster, p)
+	err = o.io.Print.Document(planJSON{p, p.Fingerprint()}, func(w io.Writer) {
+		view.WritePlan(o.io, w, o.io.Out, cluster, p)
 		summary := p.Summary()
 		if failed != nil {
 			summary += " now; the plan is incomplete"
 		}
 		fmt.Fprintf(w, "cluster %s: %s\n", p.Cluster, summary)
 		if !p.Empty() {
-			same := inventoryFlags(cluster, len(a.selected) > 0) + flags.planFlags(p)
+			same := o.inventory.Flags(cluster) + o.flags.PlanFlags(p)
 			fmt.Fprintf(w, "to apply exactly this plan: muster apply %s --plan %s\n", same, p.Fingerprint())
 		}
 	})
 	if failed != nil {
-		return answeredError{failed}
+		return errortext.Answered(failed)
 	}
 	if err == nil && !p.Empty() {
-		return errDrift
+		return errortext.ErrDrift
 	}
 	return err
-}
-
-// inventoryFlags returns the flags that select a cluster, with --cluster if there
-// are several.
-func inventoryFlags(c *inventory.Cluster, several bool) string {
-	file := c.File()
-	if file == inventories.StdinName {
-		file = standardInput
-	}
-	if several {
-		return shellword.Join("-f", file, "--cluster", c.Name)
-	}
-	return shellword.Join("-f", file)
 }
 
 // planJSON is a plan in JSON.

@@ -1,4 +1,4 @@
-package main
+package setup
 
 import (
 	"context"
@@ -7,12 +7,24 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/cli"
+	"muster/cmd/muster/internal/operation"
+	"muster/cmd/muster/internal/ui/terminal"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision/simulated"
 )
 
-func newPracticeCommand(a *app) *cobra.Command {
-	var opts simulated.ClusterOptions
+// practiceOptions has the flags of muster practice, and what it works with.
+type practiceOptions struct {
+	io     *terminal.Streams
+	runner *operation.Runner
+
+	cluster simulated.ClusterOptions
+}
+
+// NewPracticeCommand returns the command muster practice.
+func NewPracticeCommand(factory *cli.Factory) *cobra.Command {
+	o := &practiceOptions{io: factory.IO, runner: factory.Runner}
 	cmd := &cobra.Command{
 		Use:   "practice --dir DIR",
 		Short: "run simulated hosts until interrupted",
@@ -25,28 +37,28 @@ inventory of them, for use in another terminal:
 When started again with the same DIR, the hosts still have what was installed on
 them.`,
 		Hidden: true,
-		Args:   noArguments,
+		Args:   cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			opts.Log, opts.Lenient = a.log, true
-			return a.practice(cmd.Context(), opts)
+			return o.run(cmd.Context())
 		},
 	}
-	cmd.Flags().StringVar(&opts.Dir, "dir", "", "directory for the files of the hosts")
-	cmd.Flags().IntVar(&opts.Hosts, "hosts", 0, "number of hosts to start (default: as many as DIR has, or 3)")
-	cmd.Flags().StringVar(&opts.User, "user", "root", "SSH user; users other than root use sudo")
-	cmd.Flags().BoolVar(&opts.Stacked, "stacked", false, "run a kubelet on the hosts, for topology: stacked")
+	cmd.Flags().StringVar(&o.cluster.Dir, "dir", "", "directory for the files of the hosts")
+	cmd.Flags().IntVar(&o.cluster.Hosts, "hosts", 0, "number of hosts to start (default: as many as DIR has, or 3)")
+	cmd.Flags().StringVar(&o.cluster.User, "user", "root", "SSH user; users other than root use sudo")
+	cmd.Flags().BoolVar(&o.cluster.Stacked, "stacked", false, "run a kubelet on the hosts, for topology: stacked")
 	return cmd
 }
 
-func (a *app) practice(ctx context.Context, opts simulated.ClusterOptions) error {
-	if opts.Dir == "" {
+func (o *practiceOptions) run(ctx context.Context) error {
+	if o.cluster.Dir == "" {
 		return usage.Error(errors.New("--dir is missing"), "pass a directory for the hosts with --dir; it is created if necessary")
 	}
-	hosts, err := simulated.StartCluster(opts)
+	o.cluster.Log, o.cluster.Lenient = o.runner.Log, true
+	hosts, err := simulated.StartCluster(o.cluster)
 	if err != nil {
 		return fmt.Errorf("start the simulated hosts: %w", err)
 	}
-	if _, err := fmt.Fprintln(a.out, hosts.Inventory); err != nil {
+	if _, err := fmt.Fprintln(o.io.Out, hosts.Inventory); err != nil {
 		return errors.Join(err, hosts.Close())
 	}
 	<-ctx.Done()

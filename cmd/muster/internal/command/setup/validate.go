@@ -1,4 +1,4 @@
-package main
+package setup
 
 import (
 	"errors"
@@ -8,18 +8,31 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/cli"
+	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/ui/errortext"
+	"muster/cmd/muster/internal/ui/terminal"
+	"muster/cmd/muster/internal/ui/textfmt"
 	"muster/provision/inventory"
 )
 
-func newValidateCommand(a *app) *cobra.Command {
+// validateOptions has what muster validate works with.
+type validateOptions struct {
+	io        *terminal.Streams
+	inventory *inventories.Loader
+}
+
+// NewValidateCommand returns the command muster validate.
+func NewValidateCommand(factory *cli.Factory) *cobra.Command {
+	o := &validateOptions{io: factory.IO, inventory: factory.Inventory}
 	return &cobra.Command{
 		Use:     "validate",
 		Short:   "check an inventory without contacting any host",
 		Example: "  muster validate -f prod.yaml",
 		Long: `validate reads the inventory and reports all problems with their line and column.
 It contacts no host.`,
-		Args: noArguments,
-		RunE: func(*cobra.Command, []string) error { return a.validate() },
+		Args: cli.NoArguments,
+		RunE: func(*cobra.Command, []string) error { return o.run() },
 	}
 }
 
@@ -33,14 +46,14 @@ type validation struct {
 	Clusters []*inventory.Cluster `json:"clusters,omitempty"`
 }
 
-func (a *app) validate() error {
-	clusters, warnings, err := a.readInventories()
+func (o *validateOptions) run() error {
+	clusters, warnings, err := o.inventory.Read()
 	for _, cluster := range clusters {
 		if missing := cluster.Backup.MissingKeys(); missing != nil {
 			warnings = append(warnings, *missing)
 		}
 	}
-	_ = a.print.Notice(nil, func(w io.Writer) { printWarnings(w, warnings) })
+	_ = o.io.Print.Notice(nil, func(w io.Writer) { inventories.PrintWarnings(w, warnings) })
 	var problems inventory.Problems
 	if err != nil && !errors.As(err, &problems) {
 		return err
@@ -55,11 +68,11 @@ func (a *app) validate() error {
 	} else {
 		result.Clusters = clusters
 	}
-	if err := a.print.Document(result, func(w io.Writer) { printClusters(w, clusters) }); err != nil {
+	if err := o.io.Print.Document(result, func(w io.Writer) { printClusters(w, clusters) }); err != nil {
 		return err
 	}
 	if err != nil {
-		return answeredError{err}
+		return errortext.Answered(err)
 	}
 	return nil
 }
@@ -70,7 +83,7 @@ func printClusters(w io.Writer, clusters []*inventory.Cluster) {
 		if resources := cluster.Resources(); len(resources) > 0 {
 			purpose = ", for " + strings.Join(resources, ", ")
 		}
-		fmt.Fprintf(w, "%s: cluster %s, %s%s\n", cluster.File(), cluster.Name, count(len(cluster.Hosts), "controller"), purpose)
+		fmt.Fprintf(w, "%s: cluster %s, %s%s\n", cluster.File(), cluster.Name, textfmt.Count(len(cluster.Hosts), "controller"), purpose)
 		for _, h := range cluster.Hosts {
 			fmt.Fprintf(w, "  %s  %s  clients at %s\n", h.Name, h.Address, h.ClientURL())
 		}

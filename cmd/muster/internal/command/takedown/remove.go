@@ -1,4 +1,4 @@
-package main
+package takedown
 
 import (
 	"context"
@@ -6,17 +6,34 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/muster/internal/cli"
 	"muster/cmd/muster/internal/hostname"
+	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/operation"
 	"muster/cmd/muster/internal/ui/output"
+	"muster/cmd/muster/internal/ui/prompt"
 	"muster/cmd/muster/internal/ui/question"
+	"muster/cmd/muster/internal/ui/terminal"
+	"muster/cmd/muster/internal/ui/view"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/inventory"
 )
 
-func newRemoveCommand(a *app) *cobra.Command {
-	var flags operationFlags
-	var data bool
+// removeOptions has the flags of muster remove, and what it works with.
+type removeOptions struct {
+	io        *terminal.Streams
+	prompt    *prompt.Prompter
+	inventory *inventories.Loader
+	runner    *operation.Runner
+
+	flags operation.Flags
+	data  bool
+}
+
+// NewRemoveCommand returns the command muster remove.
+func NewRemoveCommand(factory *cli.Factory) *cobra.Command {
+	o := &removeOptions{io: factory.IO, prompt: factory.Prompt, inventory: factory.Inventory, runner: factory.Runner}
 	cmd := &cobra.Command{
 		Use:     "remove HOST",
 		Short:   "take a host out of the running cluster",
@@ -32,48 +49,48 @@ the host from the inventory afterwards. Otherwise the next apply refuses to cont
 host again as a new member.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return usage.Error(errors.New("remove needs the name of one host"), listHosts)
+				return usage.Error(errors.New("remove needs the name of one host"), inventories.ListHosts)
 			}
 			return nil
 		},
-		RunE: func(cmd *cobra.Command, args []string) error { return a.remove(cmd.Context(), flags, args[0], data) },
+		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd.Context(), args[0]) },
 	}
 	f := cmd.Flags()
-	f.BoolVar(&data, "data", false, "also delete the data of the member, and its scheduled snapshots")
-	f.BoolVarP(&flags.yes, "yes", "y", false, "skip the confirmation")
-	flags.addLose(f, nothingMore)
-	flags.addRisks(f)
-	f.IntVar(&flags.concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
+	f.BoolVar(&o.data, "data", false, "also delete the data of the member, and its scheduled snapshots")
+	f.BoolVarP(&o.flags.Yes, "yes", "y", false, "skip the confirmation")
+	o.flags.AddLose(f, operation.NothingMore)
+	o.flags.AddRisks(f)
+	f.IntVar(&o.flags.Concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
 	return cmd
 }
 
-func (a *app) remove(ctx context.Context, flags operationFlags, host string, data bool) error {
-	if err := flags.check(); err != nil {
+func (o *removeOptions) run(ctx context.Context, host string) error {
+	if err := o.flags.Check(); err != nil {
 		return err
 	}
-	cluster, err := a.loadInventory()
+	cluster, err := o.inventory.Load()
 	if err != nil {
 		return err
 	}
-	if err := flags.checkNames(cluster); err != nil {
+	if err := o.flags.CheckNames(cluster); err != nil {
 		return err
 	}
 	host = hostname.Of(host, cluster)
 	if _, err := provision.Select(cluster, []string{host}); err != nil {
-		return usage.Error(err, listHosts)
+		return usage.Error(err, inventories.ListHosts)
 	}
-	d := a.newDialog([]string{host})
-	stays := keptData{advice: a.advice}
-	changes, err := provision.Remove(ctx, cluster, a.options(ctx, flags, d), host, provision.ResetOptions{
-		Data: data,
+	d := o.runner.NewDialog([]string{host})
+	stays := keptData{advice: o.io.Advice}
+	changes, err := provision.Remove(ctx, cluster, o.runner.Options(ctx, o.flags, d), host, provision.ResetOptions{
+		Data: o.data,
 		Kept: stays.add,
-		Review: func(o provision.Outlook) (bool, error) {
-			answer := flags.consent()
-			answer.given = answer.given || len(o.Removal) == 0 && !a.canPrompt() // scripts need no --yes for an empty host
-			return d.askWithRisks(ctx, flags, cluster.Name, a.withFiles(question.Remove(cluster, host, o, data), o), answer)
+		Review: func(outlook provision.Outlook) (bool, error) {
+			answer := o.flags.Consent()
+			answer.Given = answer.Given || len(outlook.Removal) == 0 && !o.prompt.CanPrompt() // scripts need no --yes for an empty host
+			return d.AskWithRisks(ctx, o.flags, cluster.Name, withFiles(o.io, question.Remove(cluster, host, outlook, o.data), outlook), answer)
 		},
 	})
-	if err := d.end(err); err != nil {
+	if err := d.End(err); err != nil {
 		return err
 	}
 	var endpoints []string
@@ -82,9 +99,9 @@ func (a *app) remove(ctx context.Context, flags operationFlags, host string, dat
 			endpoints = append(endpoints, h.ClientURL())
 		}
 	}
-	return a.print.Line(stays.result(changes), output.Textf(
+	return o.io.Print.Line(stays.result(changes), output.Textf(
 		"%s is no longer a member of cluster %s\n%snext: remove %[1]s from the inventory\n%[4]s",
-		host, cluster.Name, stays.text(), a.advice.Complete(keepHostKey(cluster, host)+followersText(endpoints))))
+		host, cluster.Name, stays.text(), o.io.Advice.Complete(keepHostKey(cluster, host)+view.FollowersText(endpoints))))
 }
 
 // keepHostKey warns if the entry of a kube-apiserver has its SSH settings from the entry that is to be deleted.

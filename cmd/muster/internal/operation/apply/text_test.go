@@ -1,11 +1,16 @@
-package main
+package apply
 
 import (
 	"io"
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
+
+	"muster/cmd/muster/internal/inventories"
 	"muster/cmd/muster/internal/ui/paste"
+	"muster/cmd/muster/internal/ui/prompt"
+	"muster/cmd/muster/internal/ui/terminal"
 	"muster/provision"
 	"muster/provision/inventory"
 )
@@ -16,6 +21,10 @@ func TestApplyBeginsWithItsProblems(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	root, certs := &cobra.Command{Use: "muster"}, &cobra.Command{Use: "certs"}
+	root.PersistentFlags().StringP("file", "f", "", "")
+	root.AddCommand(certs, &cobra.Command{Use: "status"})
+	certs.AddCommand(&cobra.Command{Use: "renew"})
 	for want, report := range map[string]*provision.Report{
 		"KUBERNETES IS DOWN":               {KubernetesDown: []provision.Finding{down}},
 		"muster certs renew -f other.yaml": {KubernetesDown: []provision.Finding{down}},
@@ -23,30 +32,13 @@ func TestApplyBeginsWithItsProblems(t *testing.T) {
 		"UNKNOWN whether Kubernetes works": {KubernetesUnknown: true},
 		"muster status -f other.yaml":      {KubernetesUnknown: true},
 	} {
-		a := &app{out: io.Discard, err: io.Discard}
-		a.advice = paste.Completer{Root: newRootCommand(a), Flags: []paste.Flag{{Long: "--file", Short: "-f", Values: []string{"other.yaml"}}}}
+		streams := terminal.New(nil, io.Discard, io.Discard)
+		streams.Advice = paste.Completer{Root: root, Flags: []paste.Flag{{Long: "--file", Short: "-f", Values: []string{"other.yaml"}}}}
+		a := New(streams, prompt.New(streams, nil), &inventories.Loader{}, nil)
 		var out strings.Builder
 		a.printApplied(&out, cluster, report, false)
 		if before, _, _ := strings.Cut(out.String(), " verified"); !strings.Contains(before, want) {
 			t.Errorf("%q does not precede the result:\n%s", want, &out)
 		}
-	}
-}
-
-func TestFleetDoesNotEndWithVerifiedAlone(t *testing.T) {
-	a := &app{out: io.Discard, err: io.Discard}
-	a.print.Out, a.root = io.Discard, newRootCommand(a)
-	f := &fleet{app: a}
-	for name, report := range map[string]*provision.Report{
-		"works":  {},
-		"down-1": {KubernetesDown: []provision.Finding{{}}},
-		"down-2": {KubernetesDown: []provision.Finding{{}}},
-		"unread": {KubernetesUnknown: true},
-	} {
-		f.printVerified(&inventory.Cluster{Name: name}, report)
-	}
-	want := "UNKNOWN whether Kubernetes works on unread; see above\nKUBERNETES IS DOWN on down-1, down-2; the fixes are above\n"
-	if got := f.kubernetesSummary(); got != want {
-		t.Errorf("the output ends with %q, want %q", got, want)
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package credentials
 
 import (
 	"bytes"
@@ -10,8 +10,6 @@ import (
 	"muster/cmd/muster/internal/usage"
 	"muster/pki"
 	"muster/pki/userkey"
-	"muster/provision"
-	"muster/provision/inventory"
 )
 
 // The environment variables for encrypted keys.
@@ -21,23 +19,20 @@ const (
 	identityVariable      = "MUSTER_CA_IDENTITY"
 )
 
-// caKeys returns how to decrypt the keys in the certificate directory. It asks for a passphrase only once.
-func (a *app) caKeys(ctx context.Context) pki.Keys {
-	if a.partOf != nil {
-		return a.partOf.caKeys(ctx)
-	}
-	keys := pki.Keys{IdentityFile: a.caIdentity, IdentityPassphrase: a.identityPassphrase(ctx)}
+// CAKeys returns how to decrypt the keys in the certificate directory. It asks for a passphrase only once.
+func (s *Store) CAKeys(ctx context.Context) pki.Keys {
+	keys := pki.Keys{IdentityFile: s.CAIdentity, IdentityPassphrase: s.identityPassphrase(ctx)}
 	if keys.IdentityFile == "" {
 		keys.IdentityFile = os.Getenv(identityVariable)
 	}
-	keys.IdentityFile = a.pipes.path(keys.IdentityFile)
+	keys.IdentityFile = s.Pipes.Path(keys.IdentityFile)
 	if given := os.Getenv(passphraseVariable); given != "" {
 		keys.Passphrase = func(string) ([]byte, error) { return []byte(given), nil }
-	} else if a.canAskSecret() {
+	} else if s.prompt.CanAskSecret() {
 		var typed []byte
 		keys.Passphrase = func(question string) (_ []byte, err error) {
 			if typed == nil {
-				typed, err = a.askSecret(ctx, question)
+				typed, err = s.prompt.AskSecret(ctx, question)
 			}
 			return typed, err
 		}
@@ -46,52 +41,41 @@ func (a *app) caKeys(ctx context.Context) pki.Keys {
 }
 
 // identityPassphrase returns the source of the passphrases of identity files; nil if there is none.
-func (a *app) identityPassphrase(ctx context.Context) func(string) ([]byte, error) {
+func (s *Store) identityPassphrase(ctx context.Context) func(string) ([]byte, error) {
 	if given := os.Getenv(userkey.PassphraseVariable); given != "" {
 		return func(string) ([]byte, error) { return []byte(given), nil }
 	}
-	if !a.canAskSecret() {
+	if !s.prompt.CanAskSecret() {
 		return nil
 	}
 	return func(file string) ([]byte, error) {
-		ask, _ := a.identityPassphrases.LoadOrStore(file, sync.OnceValues(func() ([]byte, error) {
-			return a.askSecret(ctx, "passphrase of "+file+", to decrypt the certificate directory")
+		ask, _ := s.identityPassphrases.LoadOrStore(file, sync.OnceValues(func() ([]byte, error) {
+			return s.prompt.AskSecret(ctx, "passphrase of "+file+", to decrypt the certificate directory")
 		}))
 		return ask.(func() ([]byte, error))()
 	}
 }
 
-// certificates opens the certificate directory of a cluster.
-func (a *app) certificates(ctx context.Context, cluster *inventory.Cluster) *pki.Store {
-	return provision.Certificates(cluster, provision.Options{CAKeys: a.caKeys(ctx)})
-}
-
-// newPassphrase asks for a new passphrase, twice.
-func (c certs) newPassphrase(ctx context.Context) func(string) ([]byte, error) {
+// NewPassphrase asks for a new passphrase, twice.
+func (s *Store) NewPassphrase(ctx context.Context) func(string) ([]byte, error) {
 	if given := os.Getenv(newPassphraseVariable); given != "" {
 		return func(string) ([]byte, error) { return []byte(given), nil }
 	}
-	if !c.canPrompt() {
+	if !s.prompt.CanPrompt() {
 		return func(string) ([]byte, error) {
 			return nil, usage.Error(errors.New("muster asks for the new passphrase, but standard input is not a terminal"),
 				"run it on a terminal, or set "+newPassphraseVariable)
 		}
 	}
 	return func(question string) ([]byte, error) {
-		first, err := c.askSecret(ctx, question)
+		first, err := s.prompt.AskSecret(ctx, question)
 		if err != nil {
 			return nil, err
 		}
-		second, err := c.askSecret(ctx, "repeat the passphrase")
+		second, err := s.prompt.AskSecret(ctx, "repeat the passphrase")
 		if err == nil && !bytes.Equal(first, second) {
 			err = usage.Error(errors.New("the two passphrases differ"), "run the command again; nothing was changed")
 		}
 		return first, err
 	}
 }
-
-// kubeAPIServer is the only value of --for.
-const kubeAPIServer = "kube-apiserver"
-
-// controlPlane is the value of --for that exports the saved keys of Kubernetes.
-const controlPlane = "control-plane"

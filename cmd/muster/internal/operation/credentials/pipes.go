@@ -1,4 +1,4 @@
-package main
+package credentials
 
 import (
 	"maps"
@@ -9,16 +9,16 @@ import (
 	"muster/provision/base/scratch"
 )
 
-// pipeCopies lets a command, and the programs that it starts, read an identity from a pipe more than once.
-type pipeCopies struct {
+// PipeCopies lets a command, and the programs that it starts, read an identity from a pipe more than once.
+type PipeCopies struct {
 	mu      sync.Mutex
 	paths   map[string]string
 	removes []func()
 }
 
-// path returns the path of a copy if the file is a pipe. After an error it returns the file, whose
+// Path returns the path of a copy if the file is a pipe. After an error it returns the file, whose
 // reader then reports the problem.
-func (c *pipeCopies) path(file string) string {
+func (c *PipeCopies) Path(file string) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if copied, ok := c.paths[file]; ok {
@@ -42,9 +42,9 @@ func (c *pipeCopies) path(file string) string {
 	return copied
 }
 
-// reusable returns the path of an identity for a printed command, or a placeholder if there is none
+// Reusable returns the path of an identity for a printed command, or a placeholder if there is none
 // that outlives this command.
-func (c *pipeCopies) reusable(file string) string {
+func (c *PipeCopies) Reusable(file string) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if file == "" || c.paths[file] != "" || slices.Contains(slices.Collect(maps.Values(c.paths)), file) {
@@ -53,7 +53,7 @@ func (c *pipeCopies) reusable(file string) string {
 	return file
 }
 
-func (c *pipeCopies) close() {
+func (c *PipeCopies) close() {
 	for _, remove := range c.removes {
 		remove()
 	}

@@ -1,4 +1,4 @@
-package main
+package credentials
 
 import (
 	"bytes"
@@ -14,18 +14,18 @@ import (
 // askpassVariable is not SUDO_ASKPASS, whose program gives the password of the workstation.
 const askpassVariable = "MUSTER_SUDO_ASKPASS"
 
-// sudoPassword returns the source of the password for all hosts; nil without a terminal or an askpass program.
-func (a *app) sudoPassword(ctx context.Context) *remote.Sudo {
-	a.sudoOnce.Do(func() {
+// Sudo returns the source of the password for all hosts; nil without a terminal or an askpass program.
+func (s *Store) Sudo(ctx context.Context) *remote.Sudo {
+	s.sudoOnce.Do(func() {
 		if program := os.Getenv(askpassVariable); program != "" {
-			a.sudo = &remote.Sudo{Ask: func(login string) ([]byte, error) { return askpass(ctx, program, "sudo password of "+login+": ") }}
-		} else if a.canAskSecret() {
-			a.sudo = &remote.Sudo{Ask: func(login string) ([]byte, error) {
-				return a.askSecret(ctx, "sudo password of "+login+", for all hosts (empty for none)")
+			s.sudo = &remote.Sudo{Ask: func(login string) ([]byte, error) { return askpass(ctx, program, "sudo password of "+login+": ") }}
+		} else if s.prompt.CanAskSecret() {
+			s.sudo = &remote.Sudo{Ask: func(login string) ([]byte, error) {
+				return s.prompt.AskSecret(ctx, "sudo password of "+login+", for all hosts (empty for none)")
 			}}
 		}
 	})
-	return a.sudo
+	return s.sudo
 }
 
 func askpass(ctx context.Context, program, question string) ([]byte, error) {

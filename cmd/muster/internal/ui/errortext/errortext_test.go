@@ -1,4 +1,4 @@
-package main
+package errortext
 
 import (
 	"errors"
@@ -39,10 +39,10 @@ func TestErrorText(t *testing.T) {
 			"run muster trust: it shows the keys of new hosts and adds them to the inventory"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if got := errorText(c.err, false); got != c.text {
+			if got := Of(c.err, false); got != c.text {
 				t.Errorf("text\n%s\nwant\n%s", got, c.text)
 			}
-			if got := finalHint(c.err); got != c.hint {
+			if got := FinalHint(c.err); got != c.hint {
 				t.Errorf("hint %q, want %q", got, c.hint)
 			}
 		})
@@ -55,13 +55,13 @@ func TestDetailsText(t *testing.T) {
 		Operation: "apply", Errors: []*provision.StepError{{Step: "ready", Host: "a", Err: errors.New("it does not start")}},
 	}
 	f.Diagnoses = []provision.Diagnosis{{Host: "a", Unit: "ActiveState=failed", Journal: []string{"Starting"}}}
-	if got := detailsText(f); got != f.Details() {
+	if got := Details(f); got != f.Details() {
 		t.Errorf("short details are shown as\n%s", got)
 	}
 	for range 10 {
 		f.Diagnoses[0].Journal = append(f.Diagnoses[0].Journal, "Starting", `{"level":"error","msg":"stopped","error":"the disk is full"}`, "Failed with result 'exit-code'.")
 	}
-	message, path, found := strings.Cut(detailsText(f), "details: ")
+	message, path, found := strings.Cut(Details(f), "details: ")
 	if want := "a: error stopped  error=\"the disk is full\"\n"; !found || message != want {
 		t.Errorf("%q, want %q", message, want)
 	}
@@ -89,18 +89,18 @@ func TestASharedCauseIsPrintedOnce(t *testing.T) {
 		"3 problems found before any change\n  a, b: no systemd\n    hint: install it\n  a: the disk is full\n" +
 			"  b: the disk is almost full\n    hint: delete files": refusal,
 	} {
-		if got := errorText(err, true); !strings.HasSuffix(got, want) {
+		if got := Of(err, true); !strings.HasSuffix(got, want) {
 			t.Errorf("got\n%s\nwant\n%s", got, want)
 		}
 	}
-	if got := finalHint(refusal); strings.Contains(got, "install it") {
+	if got := FinalHint(refusal); strings.Contains(got, "install it") {
 		t.Errorf("the final hint repeats one of several: %q", got)
 	}
 	refusal.Problems = []provision.PreflightProblem{refusal.Problems[0], refusal.Problems[2]}
-	if got := errorText(refusal, false); strings.Contains(got, "install it") {
+	if got := Of(refusal, false); strings.Contains(got, "install it") {
 		t.Errorf("the list repeats the final hint: %q", got)
 	}
-	if got, want := finalHint(refusal), "no host was changed; a, b: install it"; got != want {
+	if got, want := FinalHint(refusal), "no host was changed; a, b: install it"; got != want {
 		t.Errorf("the final hint is %q, want %q", got, want)
 	}
 }

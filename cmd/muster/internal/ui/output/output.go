@@ -18,6 +18,13 @@ const (
 	YAML = "yaml" // the same keys as JSON
 )
 
+// The formats for people.
+const (
+	Plain = "text"
+	Wide  = "wide" // text with all details
+	HTML  = "html" // only for status
+)
+
 // Text writes the form of a result that people read. It is called only if that form is wanted.
 type Text func(io.Writer)
 

@@ -1,4 +1,4 @@
-package main
+package paste
 
 import (
 	"os"
@@ -9,10 +9,10 @@ import (
 	"muster/templates/shellword"
 )
 
-// program returns the command line of one of muster's programs: its name if the shell
+// Program returns the command line of one of muster's programs: its name if the shell
 // finds the one that belongs to this muster, its path otherwise, and go run if this muster
 // was started in that way.
-func program(name string) []string {
+func Program(name string) []string {
 	executable, err := os.Executable()
 	if err != nil {
 		return []string{name}
@@ -36,5 +36,5 @@ func program(name string) []string {
 	return []string{beside}
 }
 
-// invocation is how the reader starts one of muster's programs in a shell.
-func invocation(name string) string { return shellword.Join(program(name)...) }
+// Invocation is how the reader starts one of muster's programs in a shell.
+func Invocation(name string) string { return shellword.Join(Program(name)...) }

@@ -1,4 +1,4 @@
-package main
+package paste
 
 import (
 	"os"
@@ -10,7 +10,7 @@ import (
 // The suggested commands fit the way in which muster is installed.
 func TestInvocation(t *testing.T) {
 	if os.Getenv("PRINT_INVOCATION") != "" {
-		os.Stdout.WriteString(invocation("musterctl"))
+		os.Stdout.WriteString(Invocation("musterctl"))
 		os.Exit(0)
 	}
 	self, err := os.Executable()

@@ -1,4 +1,4 @@
-package main
+package progress
 
 import (
 	"encoding/json"
@@ -9,13 +9,14 @@ import (
 	"sync"
 	"time"
 
+	"muster/cmd/muster/internal/ui/output"
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 )
 
-// events writes the events of a command as JSON lines for other programs,
+// eventLog writes the events of a command as JSON lines for other programs,
 // independently of --output.
-type events struct {
+type eventLog struct {
 	command string // "muster apply"
 	closer  io.Closer
 
@@ -38,35 +39,36 @@ type eventLine struct {
 	Error  string `json:"error,omitempty"`
 }
 
-// openEvents opens the output of --events. If that is standard output, all other
+// OpenEvents opens the file of --events, if it has a name. If that is standard output, all other
 // output goes to standard error.
-func (a *app) openEvents(command string) error {
-	if a.eventsFile == "" {
+func (d *Display) OpenEvents(file, command string) error {
+	if file == "" {
 		return nil
 	}
-	a.events = &events{command: command}
-	out := a.out
+	d.events = &eventLog{command: command}
+	out := d.io.Out
 	switch {
-	case a.eventsFile == standardOutput && a.output == outputJSON:
-		return usage.Error(errors.New("--events - and --output json cannot both write to standard output"), "write the events to a file: --events FILE")
-	case a.eventsFile == standardOutput:
-		a.out = a.err
+	case file == standardOutput && d.io.Format == output.JSON:
+		return usage.Error(errors.New("--events - and --output json cannot both write to standard output"),
+			"write the events to a file: --events FILE")
+	case file == standardOutput:
+		d.io.Out = d.io.Err
 	default:
-		f, err := os.OpenFile(a.eventsFile, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
+		f, err := os.OpenFile(file, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
 		if err != nil {
 			return fmt.Errorf("open the events file: %w", err)
 		}
-		out, a.events.closer = f, f
+		out, d.events.closer = f, f
 	}
-	a.events.enc = json.NewEncoder(out)
-	a.events.write(eventLine{Kind: eventBegin})
+	d.events.enc = json.NewEncoder(out)
+	d.events.write(eventLine{Kind: eventBegin})
 	return nil
 }
 
 // standardOutput stands for standard output in --events.
 const standardOutput = "-"
 
-func (e *events) write(line eventLine) {
+func (e *eventLog) write(line eventLine) {
 	line.Command = e.command
 	if line.Time.IsZero() {
 		line.Time = time.Now()
@@ -76,8 +78,9 @@ func (e *events) write(line eventLine) {
 	_ = e.enc.Encode(line) // the reader may have exited
 }
 
-// end writes the last line and closes the file.
-func (e *events) end(err error) {
+// CloseEvents writes the last line of --events, with the error of the command, and closes the file.
+func (d *Display) CloseEvents(err error) {
+	e := d.events
 	if e == nil || e.enc == nil {
 		return
 	}
@@ -91,19 +94,19 @@ func (e *events) end(err error) {
 	}
 }
 
-// reporter returns a reporter that passes events to r and to --events.
-func (a *app) reporter(r reporter) provision.Reporter {
-	if a.events == nil {
+// WithEvents returns a reporter that passes events to r and to --events.
+func (d *Display) WithEvents(r Reporter) provision.Reporter {
+	if d.events == nil {
 		if r == nil {
 			return nil
 		}
 		return r
 	}
-	return eventsReporter{events: a.events, next: r}
+	return eventsReporter{events: d.events, next: r}
 }
 
 type eventsReporter struct {
-	events *events
+	events *eventLog
 	next   provision.Reporter // may be nil
 }
 
@@ -113,4 +116,21 @@ func (t eventsReporter) Report(e provision.Event) {
 	if t.next != nil {
 		t.next.Report(e)
 	}
+}
+
+// jsonEvent is the form of one line. The last line of an operation has kind
+// "result" or "error".
+type jsonEvent struct {
+	Time    time.Time           `json:"time"`
+	Kind    provision.EventKind `json:"kind"`
+	Cluster string              `json:"cluster,omitempty"` // when there are several
+	Step    string              `json:"step"`
+	Host    string              `json:"host,omitempty"`
+	Text    string              `json:"text,omitempty"`
+	// Problem marks a warning that repeats a problem of status.
+	Problem bool `json:"problem,omitempty"`
+}
+
+func jsonEventOf(e provision.Event) jsonEvent {
+	return jsonEvent{Time: e.Time, Kind: e.Kind, Cluster: e.Cluster, Step: e.Step, Host: e.Host, Text: e.Text, Problem: e.Problem}
 }

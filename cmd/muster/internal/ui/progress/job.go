@@ -1,4 +1,4 @@
-package main
+package progress
 
 import (
 	"errors"
@@ -6,38 +6,33 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/spf13/cobra"
-
 	"muster/provision"
 	"muster/provision/hint"
 )
 
-func quietFlag(cmd *cobra.Command, flags *operationFlags) {
-	cmd.Flags().BoolVarP(&flags.quiet, "quiet", "q", false, "for cron: print nothing unless a person must act")
-}
-
 // errMustAct gives a timer, which shows no output, a failure to report.
 var errMustAct = hint.Add(errors.New("the command has ended with warnings"), "do what each warning says")
 
-// jobReporter is the reporter of --quiet. It holds its lines back, so that the mail of a job begins with the problems.
-type jobReporter struct {
-	reporter
+// Job is the reporter of --quiet. It holds its lines back, so that the mail of a job begins with the problems.
+type Job struct {
+	next   Reporter
 	warned atomic.Bool
 
 	mu             sync.Mutex
 	problems, rest []provision.Event
 }
 
-// newJobReporter is newReporter for a command that has --quiet.
-func (a *app) newJobReporter(flags operationFlags, hosts []string) reporter {
-	if flags.quiet {
-		return &jobReporter{reporter: a.lineReporter(a.err)}
+// StartJob is Start for a command that has --quiet.
+func (d *Display) StartJob(quiet bool, hosts []string) Reporter {
+	if quiet {
+		return &Job{next: d.Lines(d.io.Err)}
 	}
-	return a.newReporter(hosts)
+	return d.Start(hosts)
 }
 
-func (r *jobReporter) Report(e provision.Event) {
-	if !isTrouble(e) {
+// Report implements engine.Reporter.
+func (r *Job) Report(e provision.Event) {
+	if !IsTrouble(e) {
 		return
 	}
 	if e.Step != provision.StatusStep { // a warning of status alone fails no job
@@ -52,18 +47,19 @@ func (r *jobReporter) Report(e provision.Event) {
 	}
 }
 
-func (r *jobReporter) stop(ok bool) {
+// Stop prints the lines that were held back, the problems first.
+func (r *Job) Stop(ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, e := range slices.Concat(r.problems, r.rest) {
-		r.reporter.Report(e)
+		r.next.Report(e)
 	}
 	r.problems, r.rest = nil, nil
-	r.reporter.stop(ok)
+	r.next.Stop(ok)
 }
 
-// result is that of a job whose operation has succeeded.
-func (r *jobReporter) result() error {
+// Result is that of a job whose operation has succeeded.
+func (r *Job) Result() error {
 	if r.warned.Load() {
 		return errMustAct
 	}

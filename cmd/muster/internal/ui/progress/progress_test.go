@@ -1,32 +1,57 @@
-package main
+package progress
 
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"muster/kvserver/test/support/manual"
+	"muster/kvserver/test/support/wait"
 	"muster/provision"
 )
 
+// syncBuffer takes the output of a live display while a test reads it.
+type syncBuffer struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (b *syncBuffer) Write(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.Write(p)
+}
+
+func (b *syncBuffer) String() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.String()
+}
+
+func (b *syncBuffer) await(t *testing.T, text string) {
+	t.Helper()
+	wait.Eventually(t, "the display shows "+text, func() bool { return strings.Contains(b.String(), text) })
+}
+
 // The live display shows the progress of a transfer, also for a host without a line.
 func TestLiveProgress(t *testing.T) {
-	out := newWaitingWriter("controller-1  musterd: 12 MiB of 29 MiB, 4.0 MiB/s")
-	r := newLiveReporter(out, textWriter{}.wrap, 0, []string{"controller-0"}, false)
+	out := new(syncBuffer)
+	r := newLiveReporter(out, strings.Clone, 0, []string{"controller-0"}, false)
 	r.Report(provision.Event{
 		Kind: provision.EventProgress, Step: "programs", Host: "controller-1", Text: "musterd: 12 MiB of 29 MiB, 4.0 MiB/s",
 	})
-	out.wait(t)
-	r.stop(true)
+	out.await(t, "controller-1  musterd: 12 MiB of 29 MiB, 4.0 MiB/s")
+	r.Stop(true)
 }
 
 func TestLiveProgressFitsTheTerminal(t *testing.T) {
 	const columns, host = 60, "ip-10-240-0-10.eu-central-1.compute.internal"
-	out := newWaitingWriter(host)
-	r := newLiveReporter(out, textWriter{}.wrap, columns, []string{host}, true)
-	out.wait(t)
-	r.stop(true)
+	out := new(syncBuffer)
+	r := newLiveReporter(out, strings.Clone, columns, []string{host}, true)
+	out.await(t, host)
+	r.Stop(true)
 	for row := range strings.SplitSeq(manual.OnScreen(out.String()), "\n") {
 		if len(row) > columns {
 			t.Errorf("a row has %d columns: %q", len(row), row)
@@ -36,7 +61,7 @@ func TestLiveProgressFitsTheTerminal(t *testing.T) {
 
 // Without a terminal, a long transfer has a line every ten seconds, and a short one has none.
 func TestPlainProgress(t *testing.T) {
-	var out collected
+	var out strings.Builder
 	r := &plainReporter{out: &out}
 	r.Report(provision.Event{Kind: provision.EventStarted, Step: "roll"})
 	for second := range 25 {
@@ -52,15 +77,15 @@ func TestPlainProgress(t *testing.T) {
 controller-0: snapshot: 10 MiB of 25 MiB
 controller-0: snapshot: 20 MiB of 25 MiB
 `
-	if string(out) != want {
-		t.Errorf("got\n%swant\n%s", out, want)
+	if out.String() != want {
+		t.Errorf("got\n%swant\n%s", &out, want)
 	}
 }
 
 // A step of the whole cluster has a heading only if it has output or can take long
 // without any.
 func TestPlainHeadings(t *testing.T) {
-	var out collected
+	var out strings.Builder
 	r := &plainReporter{out: &out}
 	for _, e := range []provision.Event{
 		{Kind: provision.EventStarted, Step: "plan"},
@@ -84,14 +109,14 @@ controller-1: restarted musterd.service
 controller-2: adding and removing members failed
 cluster: verifying the cluster
 `
-	if string(out) != want {
-		t.Errorf("got\n%swant\n%s", out, want)
+	if out.String() != want {
+		t.Errorf("got\n%swant\n%s", &out, want)
 	}
 }
 
 // After the plan, the files of a host share a line. Other changes keep theirs.
 func TestBriefProgress(t *testing.T) {
-	var out collected
+	var out strings.Builder
 	r := &plainReporter{out: &out, brief: true}
 	for _, e := range []provision.Event{
 		{Step: "files", Host: "a", Text: "wrote ca.crt"}, {Step: "files", Host: "b", Text: "wrote ca.crt"}, {Step: "files", Host: "a", Text: "wrote peer.crt"},
@@ -100,7 +125,7 @@ func TestBriefProgress(t *testing.T) {
 		e.Kind = provision.EventChanged
 		r.Report(e)
 	}
-	if want := "a: installing files\nb: installing files\na: moved the data aside\n"; string(out) != want {
-		t.Errorf("got\n%swant\n%s", out, want)
+	if want := "a: installing files\nb: installing files\na: moved the data aside\n"; out.String() != want {
+		t.Errorf("got\n%swant\n%s", &out, want)
 	}
 }

@@ -1,6 +1,8 @@
-package main
+package prompt
 
 import (
+	"context"
+	"errors"
 	"testing"
 	"time"
 )
@@ -18,8 +20,27 @@ func TestWorkedLeavesOutOnlyTheQuestionsOfTheOperation(t *testing.T) {
 		"during":      {[]answerTime{during}, 2 * time.Hour},
 		"both":        {[]answerTime{before, during}, 2 * time.Hour},
 	} {
-		if got := (&app{answers: c.answers}).worked(3 * time.Hour); got != c.want {
+		if got := (&Prompter{answers: c.answers}).Worked(3 * time.Hour); got != c.want {
 			t.Errorf("%s: %v, want %v", name, got, c.want)
 		}
+	}
+}
+
+// A prompt ends with the command.
+func TestAnswerEndsWithTheContext(t *testing.T) {
+	never := make(chan struct{})
+	defer close(never)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, err := answer(ctx, func() (string, error) {
+		<-never
+		return "", nil
+	})
+	if !errors.Is(err, context.Canceled) {
+		t.Errorf("error %v, want %v", err, context.Canceled)
+	}
+	got, err := answer(t.Context(), func() (string, error) { return "y", nil })
+	if got != "y" || err != nil {
+		t.Errorf("answer %q, error %v", got, err)
 	}
 }

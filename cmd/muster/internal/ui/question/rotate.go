@@ -1,16 +1,14 @@
 package question
 
 import (
-	"strings"
-
-	"muster/cmd/muster/internal/inventories"
+	"muster/cmd/muster/internal/ui/textfmt"
 	"muster/pki"
 	"muster/provision/inventory"
 )
 
 // Rotate is the form for a phase of a CA rotation. apiServers is the number of kube-apiservers that work, or may.
 func Rotate(clusters []*inventory.Cluster, next pki.Phase, apiServers int) Form {
-	c, names := clusters[0], strings.Join(inventories.Names(clusters), ", ")
+	c, names := clusters[0], textfmt.Joined(clusters, func(c *inventory.Cluster) string { return c.Name })
 	f := Form{Pause: noPause, Undo: "none; if you answer no, the rotation waits"}
 	for _, one := range clusters {
 		f.Hosts = append(f.Hosts, one.Hosts...)

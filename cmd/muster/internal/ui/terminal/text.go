@@ -1,16 +1,12 @@
-package main
+package terminal
 
 import (
 	"bytes"
 	"fmt"
 	"io"
-	"os"
 	"regexp"
 	"strings"
 	"unicode/utf8"
-
-	"golang.org/x/sys/unix"
-	"golang.org/x/term"
 
 	"muster/cmd/muster/internal/ui/screen"
 )
@@ -55,24 +51,14 @@ func (w textWriter) Write(p []byte) (int, error) {
 }
 
 func (w textWriter) wrap(text string) string {
-	if columns, _ := terminalSize(w); columns > 0 && w.commandLength != nil {
+	if columns, _ := Size(w); columns > 0 && w.commandLength != nil {
 		return screen.Wrap(text, columns, w.commandLength)
 	}
 	return text
 }
 
-// fit returns a stream for messages, which are wrapped on a terminal.
-func (a *app) fit(stream io.Writer) textWriter {
-	return textWriter{out: raw(stream), wait: a.wait, commandLength: func(text string) int { return a.advice.Length(text) }}
-}
-
-// brief reports whether a stream gets the short forms of results. Scripts always get the complete ones.
-func (a *app) brief(stream io.Writer) bool {
-	return isTerminal(stream) && a.output == outputText && !a.wide
-}
-
-// shown returns a text as textWriter writes it.
-func shown(text string) string {
+// Escape returns a text as textWriter writes it.
+func Escape(text string) string {
 	var b strings.Builder
 	_, _ = textWriter{out: &b}.Write([]byte(text)) // never fails
 	return b.String()
@@ -81,55 +67,4 @@ func shown(text string) string {
 // isBidirectional reports whether a character changes the order of others on the screen.
 func isBidirectional(r rune) bool {
 	return r == 0x200e || r == 0x200f || r >= 0x202a && r <= 0x202e || r >= 0x2066 && r <= 0x2069
-}
-
-// raw returns the stream behind a textWriter, for output that is not text and for escape
-// sequences of muster.
-func raw(stream io.Writer) io.Writer {
-	if w, ok := stream.(textWriter); ok {
-		return w.out
-	}
-	return stream
-}
-
-// isTerminal reports whether a stream is a terminal.
-func isTerminal(stream io.Writer) bool {
-	f, ok := raw(stream).(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
-}
-
-// terminalSize returns zeros for another stream.
-func terminalSize(stream io.Writer) (columns, lines int) {
-	if f, ok := raw(stream).(*os.File); ok {
-		columns, lines, _ = term.GetSize(int(f.Fd()))
-	}
-	return columns, lines
-}
-
-func terminalHeight(stream io.Writer) int {
-	_, lines := terminalSize(stream)
-	return lines
-}
-
-// colorsOn reports whether to color a stream. It follows the convention of no-color.org.
-func (a *app) colorsOn(stream io.Writer) bool {
-	return isTerminal(stream) && !a.noColor && os.Getenv("NO_COLOR") == ""
-}
-
-// canAskSecret reports whether askSecret reaches a person. It uses the terminal itself, as ssh does, so the
-// standard input may be a file or a pipe. A run with no stream on the terminal, or in the background, is unattended.
-func (a *app) canAskSecret() bool {
-	if a.canPrompt() {
-		return true
-	}
-	if !isTerminal(a.err) && !isTerminal(a.out) {
-		return false
-	}
-	tty, err := os.Open("/dev/tty")
-	if err != nil {
-		return false
-	}
-	defer tty.Close()
-	foreground, err := unix.IoctlGetInt(int(tty.Fd()), unix.TIOCGPGRP)
-	return err == nil && foreground == unix.Getpgrp()
 }

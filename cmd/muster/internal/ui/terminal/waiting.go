@@ -1,51 +1,61 @@
-package main
+package terminal
 
 import (
 	"context"
 	"os"
-	"slices"
 	"time"
 
-	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
 	"muster/cmd/muster/internal/ui/screen"
 )
 
-// showWaits lets the terminal show what the command waits for, until close.
-func (a *app) showWaits(cmd *cobra.Command) {
-	// These commands wait for a person or for new output, or leave the terminal to another program.
-	repeats := cmd.Flags().Changed("watch") || cmd.Flags().Changed("every")
-	endless := repeats || slices.Contains([]string{"ctl", "demo", "logs", "practice"}, cmd.Name())
-	terminal, isFile := raw(a.err).(*os.File)
+// Refresh is the time between two updates of a live display.
+const Refresh = 100 * time.Millisecond
+
+// CanShowWaits reports whether both output streams are a terminal that can erase a line.
+func (s *Streams) CanShowWaits() bool {
 	canErase := os.Getenv("TERM") != "" && os.Getenv("TERM") != "dumb"
-	if endless || !isFile || !canErase || !a.live() || !isTerminal(a.out) || !a.canAskSecret() {
+	return canErase && s.Live() && IsTerminal(s.Out)
+}
+
+// ShowWaits lets the terminal show what the command waits for, until Close.
+func (s *Streams) ShowWaits(ctx context.Context) {
+	terminal, isFile := Raw(s.Err).(*os.File)
+	if !isFile {
 		return
 	}
 	usual, err := term.GetState(int(terminal.Fd()))
 	if err != nil {
 		return
 	}
-	a.wait = screen.NewWait(terminal, "reading the cluster")
-	ctx, cancel := context.WithCancel(cmd.Context())
+	s.Wait = screen.NewWait(terminal, "reading the cluster")
+	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
-	a.stopWaits = func() {
+	s.stopWaits = func() {
 		cancel()
 		<-ended
-		a.wait.Reset()
+		s.Wait.Reset()
 	}
 	go func() {
 		defer close(ended)
-		for ticks := time.Tick(liveUpdate); ctx.Err() == nil; {
+		for ticks := time.Tick(Refresh); ctx.Err() == nil; {
 			select {
 			case <-ctx.Done():
 			case now := <-ticks:
 				// The state differs while a program asks for a password.
-				if state, err := term.GetState(int(terminal.Fd())); err == nil && *state == *usual && a.screen.TryLock() {
-					a.wait.Refresh(now)
-					a.screen.Unlock()
+				if state, err := term.GetState(int(terminal.Fd())); err == nil && *state == *usual && s.Screen.TryLock() {
+					s.Wait.Refresh(now)
+					s.Screen.Unlock()
 				}
 			}
 		}
 	}()
+}
+
+// Close ends what ShowWaits has started.
+func (s *Streams) Close() {
+	if s.stopWaits != nil {
+		s.stopWaits()
+	}
 }

@@ -1,4 +1,4 @@
-package main
+package textfmt
 
 import (
 	"encoding/json"
@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// readableLine returns a line of the server's log, which is JSON, as text:
+// ReadableLine returns a line of the server's log, which is JSON, as text:
 // "warn  health check failed  path=/readyz". Any other line stays as it is.
-func readableLine(line string) string {
+func ReadableLine(line string) string {
 	fields, ok := logFields(line)
 	if !ok {
 		return line
@@ -67,8 +67,8 @@ func logFields(line string) ([]logField, bool) {
 	return fields, hasMessage
 }
 
-// isFailure reports whether a line of a log tells why a program failed.
-func isFailure(line string) bool {
+// IsFailure reports whether a line of a log tells why a program failed.
+func IsFailure(line string) bool {
 	fields, ok := logFields(line)
 	if !ok {
 		return strings.HasPrefix(line, "error: ") || strings.HasPrefix(line, "panic: ")
@@ -79,4 +79,27 @@ func isFailure(line string) bool {
 		}
 	}
 	return false
+}
+
+// quoteWidth is two lines of a terminal.
+const quoteWidth = 150
+
+// CauseOfLine shortens a line of a log. In a chain of errors the cause stands last.
+func CauseOfLine(line string) string {
+	if fields, isJSON := logFields(line); isJSON {
+		var parts []string
+		for _, f := range fields {
+			if f.name == "msg" || f.name == "error" || f.name == "err" {
+				parts = append(parts, strings.Trim(f.text, `"`))
+			}
+		}
+		line = strings.Join(parts, ": ")
+	}
+	for cut := ""; ; cut = "... " {
+		_, cause, isChain := strings.Cut(line, ": ")
+		if len(line) <= quoteWidth || !isChain {
+			return cut + line
+		}
+		line = cause
+	}
 }

@@ -1,6 +1,9 @@
-package main
+package textfmt
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestReadableLine(t *testing.T) {
 	for line, want := range map[string]string{
@@ -11,7 +14,7 @@ func TestReadableLine(t *testing.T) {
 		`{"msg":`:       `{"msg":`,
 		"":              "",
 	} {
-		if got := readableLine(line); got != want {
+		if got := ReadableLine(line); got != want {
 			t.Errorf("%s\nis shown as\n%s\nwant\n%s", line, got, want)
 		}
 	}
@@ -19,8 +22,20 @@ func TestReadableLine(t *testing.T) {
 		`{"level":"error","msg":"stopped"}`: true, `{"level":"info","msg":"an error"}`: false,
 		"error: the disk is full": true, "Failed with result 'exit-code'.": false,
 	} {
-		if got := isFailure(line); got != want {
+		if got := IsFailure(line); got != want {
 			t.Errorf("isFailure(%s) = %v", line, got)
+		}
+	}
+}
+
+func TestQuotesAreCutToTheirCause(t *testing.T) {
+	for line, want := range map[string]string{
+		`{"level":"fatal","msg":"no start","error":"disk full","stacktrace":"main"}`: "no start: disk full",
+		strings.Repeat("x", 200) + ": open ca.crt: no such file":                     "... open ca.crt: no such file",
+		"open ca.crt: no such file":                                                  "open ca.crt: no such file",
+	} {
+		if got := CauseOfLine(line); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

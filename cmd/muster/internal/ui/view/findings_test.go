@@ -1,4 +1,4 @@
-package main
+package view
 
 import (
 	"strings"
@@ -16,7 +16,7 @@ func TestOneCauseIsPrintedOnce(t *testing.T) {
 	}
 	long := "the quota is full" + strings.Repeat("; a prefix is refused", 19)
 	var out strings.Builder
-	printFindings(&out, "%s: %s\n", []provision.Finding{
+	PrintFindings(&out, "%s: %s\n", []provision.Finding{
 		stopped("n1"), closed("n1"), stopped("n11"), closed("n2"), {Where: "n2", What: "the unit is inactive", Warning: true},
 		{Where: "cluster", What: long, Remedy: "compact"}, {Where: "cluster", What: long, Remedy: "restore", Command: "restore"},
 	})
@@ -32,7 +32,7 @@ problem: cluster: ` + long + ": restore\n"
 
 func TestAQuoteHasItsOwnLine(t *testing.T) {
 	var b strings.Builder
-	printProblems(&b, provision.Status{Findings: []provision.Finding{{Where: "a", Cause: "it ends", Quote: "log", Remedy: "read"}}})
+	PrintProblems(&b, provision.Status{Findings: []provision.Finding{{Where: "a", Cause: "it ends", Quote: "log", Remedy: "read"}}})
 	if want := "\nproblem: a: it ends\n  a: log\n  fix: read\n"; b.String() != want {
 		t.Errorf("got %q", &b)
 	}

@@ -1,24 +1,27 @@
-package main
+package view
 
 import (
 	"fmt"
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/jedib0t/go-pretty/v6/text"
 
 	"muster/cmd/muster/internal/ui/question"
+	"muster/cmd/muster/internal/ui/terminal"
+	"muster/cmd/muster/internal/ui/textfmt"
 	"muster/provision/inventory"
 	"muster/provision/plan"
 )
 
-// writePlan writes a plan to w, which stands for a stream. Only a terminal gets the short form.
-func (a *app) writePlan(w, stream io.Writer, c *inventory.Cluster, p *plan.Plan) {
-	defer fmt.Fprint(w, a.advice.Complete(question.RisksText(p.Risks)))
-	if !a.brief(stream) {
-		_ = p.WriteText(w, a.colorsOn(stream))
+// WritePlan writes a plan to w, which stands for a stream. Only a terminal gets the short form.
+func WritePlan(streams *terminal.Streams, w, stream io.Writer, c *inventory.Cluster, p *plan.Plan) {
+	defer fmt.Fprint(w, streams.Advice.Complete(question.RisksText(p.Risks)))
+	if !streams.Brief(stream) {
+		_ = p.WriteText(w, streams.ColorsOn(stream))
 		if p.Overview.Server != "" {
 			fmt.Fprintln(w, "server: "+p.Overview.Server)
 		}
@@ -27,23 +30,23 @@ func (a *app) writePlan(w, stream io.Writer, c *inventory.Cluster, p *plan.Plan)
 	var b strings.Builder
 	isNew := func(host string) bool { return slices.Contains(p.Overview.NewHosts, host) }
 	if len(p.Overview.NewHosts) > 0 {
-		t := newTable("NEW MEMBER", "CLIENT URL", "PEER URL")
+		t := textfmt.NewTable("NEW MEMBER", "CLIENT URL", "PEER URL")
 		for _, h := range c.Hosts {
 			if isNew(h.Name) {
 				t.AppendRow(table.Row{h.Name, h.ClientURL(), h.PeerURL()})
 			}
 		}
-		printTable(&b, t)
+		textfmt.PrintTable(&b, t)
 		b.WriteString("\n")
 	}
 	listed := listedPart(p, isNew)
-	_ = listed.WriteText(&b, a.colorsOn(stream))
+	_ = listed.WriteText(&b, streams.ColorsOn(stream))
 	if len(listed.Changes)+len(listed.Listeners) > 0 {
 		b.WriteString("\n")
 	}
 	fact := func(label, value string, colors ...text.Color) {
 		line := fmt.Sprintf("%-9s %s", label+":", value)
-		if a.colorsOn(stream) {
+		if streams.ColorsOn(stream) {
 			line = text.Colors(colors).Sprint(line)
 		}
 		if value != "" {
@@ -51,7 +54,7 @@ func (a *app) writePlan(w, stream io.Writer, c *inventory.Cluster, p *plan.Plan)
 		}
 	}
 	fact("server", p.Overview.Server)
-	if createsCluster(c, p) {
+	if CreatesCluster(c, p) {
 		fact("CA", authorityText(c, p))
 		fact("backup", backupPlanText(c))
 	}
@@ -70,12 +73,13 @@ func (a *app) writePlan(w, stream io.Writer, c *inventory.Cluster, p *plan.Plan)
 		}
 	}
 	if hidden := len(p.Changes) - len(listed.Changes); hidden > 0 {
-		fmt.Fprintf(&b, "-o wide also lists the %s that set up the new hosts\n", count(hidden, "change"))
+		fmt.Fprintf(&b, "-o wide also lists the %s that set up the new hosts\n", textfmt.Count(hidden, "change"))
 	}
 	fmt.Fprint(w, b.String())
 }
 
-func createsCluster(c *inventory.Cluster, p *plan.Plan) bool {
+// CreatesCluster reports whether all hosts of a plan are new.
+func CreatesCluster(c *inventory.Cluster, p *plan.Plan) bool {
 	return len(p.Overview.NewHosts) == len(c.Hosts)
 }
 
@@ -125,4 +129,17 @@ func backupPlanText(c *inventory.Cluster) string {
 		return fmt.Sprintf("snapshots on each host (%s), of which one is sent to %s", b.Schedule, b.To)
 	}
 	return fmt.Sprintf("snapshots on each host (%s), and continuously to %s", b.Schedule, b.To)
+}
+
+// PlanEvent is the line of apply's JSON output with the plan.
+type PlanEvent struct {
+	Time        time.Time  `json:"time"`
+	Kind        string     `json:"kind"`
+	Plan        *plan.Plan `json:"plan"`
+	Fingerprint string     `json:"fingerprint"`
+}
+
+// NewPlanEvent returns the JSON line for a plan.
+func NewPlanEvent(p *plan.Plan) PlanEvent {
+	return PlanEvent{Time: time.Now(), Kind: "plan", Plan: p, Fingerprint: p.Fingerprint()}
 }

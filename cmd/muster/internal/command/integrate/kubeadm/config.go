@@ -18,6 +18,9 @@ import (
 	"muster/templates"
 )
 
+// Versions returns the supported versions of the kubeadm configuration, latest first.
+func Versions() []string { return []string{"v1beta4", "v1beta3"} }
+
 // Config returns a ClusterConfiguration that has only the fields for the cluster and its siblings.
 func Config(c *inventory.Cluster, apiVersion string) ([]byte, error) {
 	config := templates.KubeadmConfig{APIVersion: apiVersion, Endpoints: provision.KubeadmEndpoints(c)}

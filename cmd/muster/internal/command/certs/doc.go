@@ -1,0 +1,2 @@
+// Package certs has the command certs and its subcommands.
+package certs

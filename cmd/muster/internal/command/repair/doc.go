@@ -1,0 +1,2 @@
+// Package repair has the commands that repair a cluster: replace, recover and heal.
+package repair
