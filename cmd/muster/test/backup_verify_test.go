@@ -10,12 +10,12 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"muster/cmd/muster/internal/backups"
 	"muster/pki"
 	"muster/provision"
 	"muster/provision/etcdclient"
 	"muster/provision/hint"
 	"muster/provision/inventory"
+	"muster/provision/maintenance/verify"
 	"muster/provision/remote"
 	"muster/provision/simulated"
 	"muster/provision/snapshot"
@@ -55,9 +55,10 @@ func TestVerifyOnMacOS(t *testing.T) {
 		must(saved, err)
 		return saved.Path
 	}
-	verify := func(what, file string, compared bool) {
+	expect := func(what, file string, compared bool) {
 		t.Helper()
-		if got, err := backups.Verify(ctx, cluster, o, backups.Opened{Name: file, File: file}, "darwin"); err != nil || got.Compared != compared {
+		got, err := verify.Backup(ctx, cluster, o, verify.Request{Name: file, File: file, InProcess: true})
+		if err != nil || got.Compared != compared {
 			t.Errorf("%s: %+v, %v; want compared: %t", what, got, err, compared)
 		}
 	}
@@ -69,21 +70,21 @@ func TestVerifyOnMacOS(t *testing.T) {
 	first := save()
 	put, err := client.Put(ctx, "later", "one")
 	must(put, err)
-	verify("before a compaction", first, true)
+	expect("before a compaction", first, true)
 
 	must(client.Compact(ctx, put.Header.Revision, clientv3.WithCompactPhysical()))
 	must(client.Put(ctx, "later", "two"))
 	second := save()
-	verify("of a compacted revision", first, false)
-	verify("after a compaction", second, true)
+	expect("of a compacted revision", first, false)
+	expect("after a compaction", second, true)
 
 	// A cluster that does not answer is not one that has compacted the revision.
 	must(nil, hosts.Close())
-	got, err := backups.Verify(ctx, cluster, o, backups.Opened{Name: second, File: second}, "darwin")
+	got, err := verify.Backup(ctx, cluster, o, verify.Request{Name: second, File: second, InProcess: true})
 	if err != nil || got.Compared || got.Unreached == "" || got.Keys == 0 {
 		t.Errorf("a file without the cluster: %+v, %v", got, err)
 	}
-	got, err = backups.Verify(ctx, cluster, o, backups.Opened{Name: second, File: second, State: &provision.ArchivedState{}}, "darwin")
+	got, err = verify.Backup(ctx, cluster, o, verify.Request{Name: second, File: second, State: &provision.ArchivedState{}, InProcess: true})
 	if err == nil || !strings.Contains(err.Error(), "cannot be compared with cluster") || !strings.Contains(hint.Of(err), "muster status") {
 		t.Errorf("without the cluster: %+v, %v", got, err)
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 
-	"muster/cmd/muster/internal/backups"
+	"muster/provision/maintenance/verify"
 	"muster/provision/simulated"
 )
 
@@ -111,7 +111,7 @@ func (w *workstation) killedUploading(t *testing.T) {
 	l.MustBeIn(l.client)
 	want := int64(len(l.Acknowledged()))
 	for deadline := time.Now().Add(time.Minute); ; <-time.After(time.Second) {
-		var found backups.Verification
+		var found verify.Result
 		out, err := w.command("backup", "verify", "-f", c.Inventory, "--binary-dir", w.programs, "-o", "json").Output() // fails until there is a backup
 		if err == nil {
 			err = json.Unmarshal(out, &found)

@@ -1,4 +1,4 @@
-package backups
+package keyhistory
 
 import (
 	"regexp"
@@ -95,7 +95,8 @@ func firstStep(k kubeobject.Key, changes []archive.Change) int {
 	if k.IsContainer() { // from the first step on it gets no new objects, and loses the others
 		for i := last - 1; i >= 0 && changes[i].Related.LastCreation.Sub(changes[i].Time) < admissionDelay; i-- {
 			content := changes[i].Related
-			if !content.FirstDeletion.IsZero() && min(content.FirstDeletion.Sub(changes[i].Time), changes[i+1].Time.Sub(content.LastDeletion)) < controllerDelay {
+			if !content.FirstDeletion.IsZero() &&
+				min(content.FirstDeletion.Sub(changes[i].Time), changes[i+1].Time.Sub(content.LastDeletion)) < controllerDelay {
 				first = i
 			}
 			if !content.LastCreation.IsZero() {

@@ -1,14 +1,13 @@
-package backups
+// Package keyhistory finds the changes of one key in a continuous backup, and the state before its last deletion or edit.
+package keyhistory
 
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
-	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/archive"
 	"muster/provision/base/keyname"
@@ -44,19 +43,14 @@ type Moment struct {
 	History string    `json:"history"`
 }
 
-// KeyChanges reads the changes of a key from the continuous backup: from the time of the source on,
+// zonedFormat shows a time that may be used on another machine.
+const zonedFormat = time.DateTime + "Z07:00"
+
+// Read reads the changes of a key from a continuous backup: from the time of the request on,
 // or else back to its last deletion or edit.
-func (s Source) KeyChanges(ctx context.Context, cluster *inventory.Cluster, o provision.Options, key, etcdPrefix string) (*KeyChanges, error) {
-	want, err := s.request(cluster)
-	if errors.Is(err, errNoArchive) {
-		err = usage.Error(err, "pass the location of a continuous backup, or compare two snapshots with muster backup diff --keys")
-	}
-	if err == nil {
-		err = s.CheckPast()
-	}
-	if err != nil {
-		return nil, err
-	}
+func Read(
+	ctx context.Context, cluster *inventory.Cluster, o provision.Options, want provision.ArchiveRequest, key, etcdPrefix string,
+) (*KeyChanges, error) {
 	found, err := provision.SearchArchive(ctx, cluster, o, want.Place, archive.Search{
 		Keys: followed(key), Names: keyname.Markers, History: want.History, Since: want.At,
 		Enough: func(found *archive.Found) bool { return readerOf(found).isEnough(layoutOf(found, etcdPrefix), key) },
@@ -79,10 +73,11 @@ func (read changeReader) withDeletion(layout keyname.Layout, key, etcdPrefix str
 	h := read.changes(key, false)
 	if !slices.ContainsFunc(h.Spans, func(span archive.KeyChanges) bool { return len(span.Changes) > 0 }) {
 		if last := h.Spans[len(h.Spans)-1]; last.Stopped != "" {
-			return nil, hint.Add(fmt.Errorf("the backup has no key %s until %s, where it stops because %s", keyname.Printable(key), last.To.Local().Format(ZonedFormat), last.Stopped),
+			return nil, hint.Add(fmt.Errorf("the backup has no key %s until %s, where it stops because %s", keyname.Printable(key),
+				last.To.Local().Format(zonedFormat), last.Stopped),
 				"muster status shows whether the leader repairs the backup")
 		}
-		return nil, hint.Add(fmt.Errorf("the backup has no key %s since %s", keyname.Printable(key), h.Spans[0].From.Local().Format(ZonedFormat)),
+		return nil, hint.Add(fmt.Errorf("the backup has no key %s since %s", keyname.Printable(key), h.Spans[0].From.Local().Format(zonedFormat)),
 			"pass a whole key, such as /registry/namespaces/NAME or /registry/secrets/NAMESPACE/NAME, not a prefix; "+
 				"muster backup diff --keys FROM TO lists keys; the backup gets a new write only after backup.every")
 	}

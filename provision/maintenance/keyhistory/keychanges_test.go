@@ -1,4 +1,4 @@
-package backups
+package keyhistory
 
 import (
 	"fmt"
@@ -38,7 +38,8 @@ func stepTime(script string, i int) time.Time {
 }
 
 func TestStartOfAnEncryptedDeletion(t *testing.T) {
-	expand := strings.NewReplacer("N", "namespaces/n", "S", "secrets/n/s", "W", "a.b/ws/n/w", "D", "apiextensions.k8s.io/customresourcedefinitions/ws.a.b").Replace
+	expand := strings.NewReplacer("N", "namespaces/n", "S", "secrets/n/s", "W", "a.b/ws/n/w", "D",
+		"apiextensions.k8s.io/customresourcedefinitions/ws.a.b").Replace
 	const namespace = "--namespace n --dependents --etcd-prefix /k8s/"
 	for _, c := range []struct{ key, before, deletion, flags string }{
 		{"N", "+N +S", "=N -S =N -N", namespace},

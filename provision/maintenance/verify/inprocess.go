@@ -1,4 +1,4 @@
-package backups
+package verify
 
 import (
 	"context"

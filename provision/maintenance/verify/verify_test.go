@@ -1,4 +1,4 @@
-package backups
+package verify
 
 import (
 	"testing"
@@ -15,7 +15,7 @@ func TestGapFailsWithinTheReach(t *testing.T) {
 		state := &provision.ArchivedState{Time: day(newest), Spans: []archive.Span{
 			{From: day(1), To: day(2), Index: 5, Broken: true}, {From: day(3), To: day(newest), Index: 9},
 		}}
-		if err := (Opened{State: state}).gap(&inventory.Cluster{}); (err != nil) != want {
+		if err := (Request{State: state}).gap(&inventory.Cluster{}); (err != nil) != want {
 			t.Errorf("on day %d: %v", newest, err)
 		}
 	}

@@ -19,6 +19,13 @@ func UnreadText(u provision.UnreadPlace) string {
 	return "the backups of " + u.Place + " cannot be read: " + strings.ReplaceAll(u.Err.Error(), "\n", "; ")
 }
 
+// IsNewest reports whether the source asks for the newest state of the continuous backup that the members write.
+func (s Source) IsNewest(cluster *inventory.Cluster) bool {
+	place, err := s.Place(cluster)
+	_, object := s.split()
+	return err == nil && s.History+object == "" && place.URL == provision.ArchivePlace(cluster).URL
+}
+
 // Choice is the backup that verify takes.
 type Choice struct {
 	Source

@@ -1,4 +1,4 @@
-// Package backups finds the backup that a command line names, and verifies or compares it.
+// Package backups finds the backup that a command line names, and opens or compares it.
 package backups
 
 import (

@@ -1,3 +1,4 @@
+// Package certificates writes the files that clients of a cluster need, for certs export, monitoring and ctl.
 package certificates
 
 import (

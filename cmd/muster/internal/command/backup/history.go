@@ -26,6 +26,7 @@ import (
 	"muster/provision/archive"
 	"muster/provision/base/keyname"
 	"muster/provision/inventory"
+	"muster/provision/maintenance/keyhistory"
 	"muster/provision/snapshot/partial"
 )
 
@@ -145,7 +146,7 @@ func printChanges(w io.Writer, span archive.KeyChanges) {
 }
 
 // restoreArgs returns the arguments of muster that restore a selection from a state of the backup.
-func (o *historyOptions) restoreArgs(h *backups.KeyChanges, at backups.Moment, selection []string) []string {
+func (o *historyOptions) restoreArgs(h *keyhistory.KeyChanges, at keyhistory.Moment, selection []string) []string {
 	args := []string{"restore"}
 	if o.source.File != "" {
 		args = append(args, o.source.File)

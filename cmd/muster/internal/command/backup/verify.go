@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -22,6 +21,7 @@ import (
 	"muster/provision"
 	"muster/provision/hint"
 	"muster/provision/inventory"
+	"muster/provision/maintenance/verify"
 )
 
 // verifyOptions has the flags of muster backup verify, and what it works with.
@@ -99,12 +99,10 @@ func (o *verifyOptions) verifyChosen(
 		return err
 	}
 	defer backup.Close()
-	result, err := backups.Verify(ctx, cluster, opts, backup, runtime.GOOS)
+	request := verify.Request{Name: backup.Name, File: backup.File, State: backup.State, Newest: source.IsNewest(cluster)}
+	result, err := verify.Backup(ctx, cluster, opts, request)
 	if err != nil {
 		return err
-	}
-	if result.Judge(ctx, cluster, opts, source, backup); ctx.Err() != nil {
-		return ctx.Err()
 	}
 	if !result.Compared {
 		worker.Reservation = "the keys were not compared"
@@ -128,16 +126,13 @@ func (o *verifyOptions) verifyChosen(
 		printVerification(w, result)
 		fmt.Fprint(w, warning)
 	})
-	if err == nil && result.Late && cluster.SendsSnapshots() {
-		return worker.Errors.WithFirstFix(errors.New("the backup location has no recent snapshot"), result.Findings)
-	}
-	if err == nil && result.Late {
-		return worker.Errors.WithFirstFix(errors.New("the continuous backup has stopped"), result.Findings)
+	if late := result.Err(cluster); err == nil && late != nil {
+		return worker.Errors.WithFirstFix(late, result.Findings)
 	}
 	return err
 }
 
-func printVerification(w io.Writer, v *backups.Verification) {
+func printVerification(w io.Writer, v *verify.Result) {
 	state := "the cluster no longer has this revision, so the keys were not compared"
 	switch {
 	case v.Late:

@@ -3,12 +3,10 @@ package certs
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"muster/cmd/muster/internal/certificates"
 	"muster/cmd/muster/internal/cli"
 	"muster/cmd/muster/internal/hostname"
 	"muster/cmd/muster/internal/inventories"
@@ -22,7 +20,9 @@ import (
 	"muster/cmd/muster/internal/usage"
 	"muster/pki"
 	"muster/provision"
+	"muster/provision/hint"
 	"muster/provision/inventory"
+	"muster/provision/maintenance/rotateca"
 )
 
 // phaseNames are the values of --until.
@@ -111,8 +111,8 @@ func (o *rotateOptions) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := certificates.CheckSharedCA(clusters); err != nil {
-		return err
+	if err := rotateca.Check(clusters); err != nil {
+		return usage.Error(err, hint.Of(err))
 	}
 	if err := o.flags.CheckNames(clusters...); err != nil {
 		return err
@@ -151,23 +151,21 @@ func (o *rotateOptions) advise(ended pki.Phase) {
 
 // runAsking asks before each phase that has not begun. With --until, which names the phases, it only asks about a pause.
 func (o *rotateOptions) runAsking(ctx context.Context, last pki.Phase) error {
-	state, err := provision.Certificates(o.clusters[0], o.options).Rotation(ctx)
+	pending, err := rotateca.Pending(ctx, o.clusters[0], o.options, last)
 	if err != nil {
 		return err
 	}
-	phases := []pki.Phase{pki.Trusting, pki.Issuing, pki.Dropping}
-	apiServers := o.countAPIServers(ctx)
-	if last != "" {
-		phases = phases[:slices.Index(phases, last)+1]
+	apiServers := 0
+	if question.ControlPlane(o.clusters[0]) != "" {
+		apiServers = rotateca.WorkingAPIServers(ctx, o.clusters[0], o.options)
 	}
-	for i, next := range phases {
-		form := question.Rotate(o.clusters, next, apiServers)
-		hasBegun := state.Phase != pki.Settled && !slices.Contains(phases[:i], state.Phase)
-		if hasBegun || (last != "" && !form.Pauses()) {
+	for _, step := range pending {
+		form := question.Rotate(o.clusters, step.Phase, apiServers)
+		if last != "" && !form.Pauses() {
 			continue
 		}
-		if last == "" && i > 0 { // also if an earlier run has begun that phase, which may not have ended
-			if _, err := o.show(ctx, phases[i-1]); err != nil {
+		if last == "" && step.After != "" { // also if an earlier run has begun that phase, which may not have ended
+			if _, err := o.show(ctx, step.After); err != nil {
 				return err
 			}
 			fmt.Fprintln(o.io.Err)
@@ -176,33 +174,14 @@ func (o *rotateOptions) runAsking(ctx context.Context, last pki.Phase) error {
 		switch {
 		case err != nil:
 			return err
-		case !agreed && (last != "" || i == 0):
+		case !agreed && (last != "" || step.After == ""):
 			return prompt.ErrDeclined
 		case !agreed:
-			o.advise(phases[i-1])
+			o.advise(step.After)
 			return nil
 		}
 	}
 	return o.runTo(ctx, last)
-}
-
-// countAPIServers returns how many kube-apiservers work, or may. If that cannot be read, it assumes the worst.
-func (o *rotateOptions) countAPIServers(ctx context.Context) (working int) {
-	if question.ControlPlane(o.clusters[0]) == "" {
-		return 0
-	}
-	opts := o.options
-	opts.Quick = true
-	status, err := provision.GetStatus(ctx, o.clusters[0], opts)
-	if err != nil {
-		return 1
-	}
-	for _, a := range status.APIServers {
-		if a.Ready != "no" {
-			working++
-		}
-	}
-	return max(working, min(1, len(status.APIServers))) // one that is not ready can still serve
 }
 
 // show shows the progress and the results of a rotation up to the end of a phase.
@@ -217,7 +196,7 @@ func (o *rotateOptions) show(ctx context.Context, stop pki.Phase) (pki.Phase, er
 		d.Resume()
 	}
 	opts.Accept = o.runner.Risks.Accept(o.flags, d.Ask)
-	reports, err := certificates.RotateUntil(ctx, clusters, stop, func(cluster *inventory.Cluster) provision.Options {
+	reports, err := rotateca.Until(ctx, clusters, stop, func(cluster *inventory.Cluster) provision.Options {
 		opts.Reporter = o.runner.Progress.WithEvents(shown)
 		if len(clusters) > 1 {
 			opts.Reporter = progress.InCluster(cluster.Name, opts.Reporter)

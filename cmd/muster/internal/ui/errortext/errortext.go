@@ -72,7 +72,7 @@ func listCauses(causes []cause, final string) (list string, lines int) {
 	return list, lines
 }
 
-// FinalHint returns the hint that follows Of, or "".
+// FinalHint returns the hint that follows the text of an error, or "".
 func FinalHint(err error) string {
 	var failure *provision.Failure
 	if errors.As(err, &failure) && slices.ContainsFunc(failure.Errors, func(cause *provision.StepError) bool { return isNewHost(cause) }) {
