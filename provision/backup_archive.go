@@ -28,12 +28,7 @@ import (
 // empty if there is none.
 func ArchivePlace(cluster *inventory.Cluster) archive.Place { return datasource.BackupPlace(cluster) }
 
-// WithArchive calls do with a reader of a continuous backup that the workstation can reach.
-func WithArchive(ctx context.Context, o Options, place archive.Place, do func(archive.Reader) error) error {
-	return datasource.Here(ctx, newPrograms(o.withDefaults()), nil, place, do)
-}
-
-// withArchiveOf is WithArchive that also reads a directory which only the hosts have.
+// withArchiveOf calls do with a reader of a continuous backup, also of a directory that only the hosts have.
 func withArchiveOf(ctx context.Context, cluster *inventory.Cluster, o Options, place archive.Place, do func(archive.Reader) error) error {
 	if !datasource.OnHosts(cluster, place) {
 		err := datasource.Here(ctx, newPrograms(o.withDefaults()), cluster.Backup, place, do)
@@ -59,17 +54,6 @@ func withArchiveOf(ctx context.Context, cluster *inventory.Cluster, o Options, p
 func ListArchive(ctx context.Context, cluster *inventory.Cluster, o Options, place archive.Place) (spans []archive.Span, err error) {
 	all, _ := readLocation(ctx, cluster, o, place)
 	return all.Restorable().Windows(), all.Err(catalog.Place{Kind: catalog.Location, Name: place.URL})
-}
-
-// ArchivedChanges returns the changes of a key in a continuous backup of the cluster, as
-// archive.Reader.Changes does. It uses the place, the history and the time of the request.
-func ArchivedChanges(ctx context.Context, cluster *inventory.Cluster, o Options, want ArchiveRequest, key string) (all []archive.KeyChanges, err error) {
-	search := archive.Search{Keys: []archive.Followed{{Key: key, Related: want.Related}}, History: want.History, Since: want.At}
-	found, err := SearchArchive(ctx, cluster, o, want.Place, search)
-	if err != nil {
-		return nil, err
-	}
-	return found.Keys[key], nil
 }
 
 // SearchArchive is archive.Reader.Search for a continuous backup of the cluster. The history may be a short ID.
@@ -107,8 +91,6 @@ type ArchiveRequest struct {
 	// ForRestore lets the state stay on a host that can read the backup. Its File has the form HOST:PATH
 	// then, and its Keys are not counted. Restore must follow, and removes it.
 	ForRestore bool
-	// Related is for ArchivedChanges, as in archive.Followed.
-	Related string
 	// Choose returns the position of one of several histories that could have the state. If it is
 	// nil, the one that began last is taken, unless another one was written at the same time.
 	Choose func([]ArchivedState) (int, error)

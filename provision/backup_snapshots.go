@@ -2,7 +2,6 @@ package provision
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -10,9 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/provision/archive"
 	"muster/provision/hint"
-	"muster/provision/internal/catalog"
 	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/step/datasource"
@@ -36,13 +33,6 @@ type AutomaticSnapshot struct {
 	Revision int64 `json:"revision,omitempty"`
 	// Keys is their number, if the revision is known.
 	Keys int `json:"keys,omitempty"`
-}
-
-// AutomaticSnapshots returns the snapshots that apply, restore, recover and other operations have
-// saved on the workstation, the newest first.
-func AutomaticSnapshots(cluster *inventory.Cluster) ([]AutomaticSnapshot, error) {
-	entries, err := workstation.Snapshots(cluster, BackupDir(cluster))
-	return Briefly(backupsOf(catalog.Catalog{Entries: entries}, catalog.Cluster{}).Automatic), err
 }
 
 // Briefly returns the short form of snapshots. It is never nil.
@@ -93,20 +83,6 @@ func warnOfClearSnapshots(s *converge.State) {
 				fmt.Sprintf("%s has snapshots that are not encrypted (%d, such as %s); delete those that you no longer need", dir, len(all), all[0]))
 		}
 	}
-}
-
-// ScheduledSnapshots returns the snapshots that the timers of the hosts have saved, the newest first.
-// Their paths have the form HOST:PATH. The error names the hosts that could not be read, and comes with
-// the snapshots of the others.
-func ScheduledSnapshots(ctx context.Context, cluster *inventory.Cluster, o Options) ([]AutomaticSnapshot, error) {
-	all := ListBackups(ctx, cluster, o, archive.Place{})
-	var failed []error
-	for _, unread := range all.Unread {
-		if unread.Place != catalog.Local.Name {
-			failed = append(failed, unread.Err)
-		}
-	}
-	return Briefly(all.Scheduled), errors.Join(failed...)
 }
 
 // FetchSnapshot copies a snapshot and its manifest from a host to the backups of the cluster on the

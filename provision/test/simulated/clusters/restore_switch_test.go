@@ -188,7 +188,7 @@ func TestReplaceKeepsALargeSnapshotOnAHost(t *testing.T) {
 		files, _ := filepath.Glob(h.Path("/var/lib/muster.before-repair") + "/*.db")
 		kept = append(kept, files...)
 	}
-	if here, err := provision.AutomaticSnapshots(l.cluster); len(kept) != 1 || len(here) > 0 || err != nil {
+	if here, err := l.automaticOnWorkstation(); len(kept) != 1 || len(here) > 0 || err != nil {
 		t.Errorf("the hosts have %q, and the workstation %v (%v)", kept, here, err)
 	}
 }

@@ -183,7 +183,8 @@ func TestAScheduledSnapshotBringsTheKeysBack(t *testing.T) {
 	l.sh(0, "systemctl start musterd-backup.service")
 	l.systemctl("stop", 0)
 	l.emptyDataDirs(0)
-	listed, err := provision.ScheduledSnapshots(l.context(), l.cluster, l.opts)
+	all, err := l.listSnapshots()
+	listed := all.Scheduled
 	if err != nil || len(listed) != 1 {
 		t.Fatalf("listed %+v, %v", listed, err)
 	}
