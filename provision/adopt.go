@@ -80,7 +80,7 @@ func adoptSteps(a *adoption.Adoption) []engine.Step {
 		return append(steps,
 			engine.Once("take over", a.TakeOver),
 			engine.Once("ready", a.Members.AwaitReady),
-			engine.Once("verify", a.Verify),
+			engine.Once("verify", a.Verifier.Verify),
 			engine.EachHost("backups", install.Backup),
 		)
 	}
@@ -99,13 +99,13 @@ func adoptSteps(a *adoption.Adoption) []engine.Step {
 			engine.EachHost("put aside", a.PutAside),
 			engine.EachHost("data directory", install.DataDirectory),
 			engine.EachHost("unit", install.Unit),
-			engine.Once("start", a.StartStopped),
+			engine.Once("start", a.Roller.StartStopped),
 			engine.Once("ready", a.Members.AwaitReady),
 			engine.Once("compare", a.Compare),
 		)),
 		engine.EachHost("finish", a.Finish),
 		engine.Once("unseal", a.Unseal),
-		engine.Once("verify", a.Verify),
+		engine.Once("verify", a.Verifier.Verify),
 		engine.EachHost("backups", install.Backup),
 		engine.EachHost("tidy", a.Tidy),
 	)
@@ -142,7 +142,7 @@ func Adopt(ctx context.Context, cluster *inventory.Cluster, o Options, how Adopt
 		err = a.Do(ctx, engine.Once("preflight", a.Preflight), engine.Once("preflight", a.CheckConsent),
 			engine.Once("confirm", a.Confirm(how.Confirm)))
 		if err == nil && a.IsOver() {
-			err = a.Do(ctx, engine.Once("ready", a.Members.AwaitReady), engine.Once("verify", a.Verify))
+			err = a.Do(ctx, engine.Once("ready", a.Members.AwaitReady), engine.Once("verify", a.Verifier.Verify))
 		} else if err == nil {
 			err = a.Do(ctx, append(adoptSteps(a), engine.Once("look for its key", a.ReportKeys))...)
 		}
@@ -154,7 +154,7 @@ func Adopt(ctx context.Context, cluster *inventory.Cluster, o Options, how Adopt
 		encryptAdopted(context.WithoutCancel(ctx), s)
 	}
 	if err == nil && !how.NewCA { // with a new CA no kube-apiserver is ready before the operator gives it new files
-		err = a.Do(ctx, controlPlaneSteps(s, s.ControlPlane().LoadCA)...)
+		err = a.Do(ctx, controlPlaneSteps(s, s.Kubernetes.ControlPlane().LoadCA)...)
 	}
 	if err == nil {
 		err = a.Do(ctx, engine.Once("kubeadm", a.UpdateKubeadm))

@@ -32,7 +32,7 @@ import (
 // reviews the plan nothing is locked: afterwards the hosts are read again.
 func applySteps(o Options, s *converge.State) (read, decide, change []engine.Step) {
 	lock := engine.Once("lock", func(ctx context.Context) error {
-		s.ConnectMembers(ctx)
+		s.Observer.ConnectMembers(ctx)
 		return s.Lock(ctx)
 	})
 	locked := append([]engine.Step{lock}, readSteps(s, "facts", converge.ReadFactsAndTimeDisk)...)
@@ -41,13 +41,13 @@ func applySteps(o Options, s *converge.State) (read, decide, change []engine.Ste
 		read = append(read, locked...)
 	} else {
 		read = append(read, readSteps(s, "look", converge.ReadFacts)...)
-		decide = slices.Concat(decide, planSteps(o, s), []engine.Step{engine.Once("confirm", s.Approve(o.Confirm))}, locked)
+		decide = slices.Concat(decide, planSteps(o, s), []engine.Step{engine.Once("confirm", s.Approval.Approve(o.Confirm))}, locked)
 	}
 	decide = append(decide, planSteps(o, s)...)
 	decide = append(decide,
-		engine.Once("compare/plan", s.CheckApproved(o.Approved)),
-		engine.Once("permit", s.PermitPlan),
-		engine.Once("show", s.Show(o.Show)),
+		engine.Once("compare/plan", s.Approval.CheckApproved(o.Approved)),
+		engine.Once("permit", s.Risks.PermitPlan),
+		engine.Once("show", s.Approval.Show(o.Show)),
 	)
 	return read, decide, changeSteps(s)
 }
@@ -58,17 +58,17 @@ func changeSteps(s *converge.State) []engine.Step {
 	steps := []engine.Step{
 		engine.Once("remember", beginCluster(s)),
 		engine.Once("certificates", func(ctx context.Context) error {
-			if err := s.Share(ctx); err != nil {
+			if err := s.Certificates.Share(ctx); err != nil {
 				return err
 			}
-			return s.MakeCertificates(ctx)
+			return s.Certificates.Make(ctx)
 		}),
 	}
 	if kubekeys.Wanted(s.Cluster) {
 		steps = append(steps, engine.Once(kube.KeysStep, func(ctx context.Context) error {
-			err := s.ControlPlane().SaveKeys(ctx, s.Plan.Changes)
+			err := s.Kubernetes.ControlPlane().SaveKeys(ctx, s.Approval.Plan.Changes)
 			if errors.Is(err, kube.ErrKeysLocked) {
-				s.UnsavedKeys, err = err, ctx.Err()
+				s.Omissions.UnsavedKeys, err = err, ctx.Err()
 			}
 			return err
 		}))
@@ -79,17 +79,17 @@ func changeSteps(s *converge.State) []engine.Step {
 		engine.Once("start", func(ctx context.Context) error {
 			// A change of the server, or a recovery, that was killed before its switch may have left writes blocked.
 			s.Members.Ready.Blocked = collector.TargetOf(s.Run).Phase().Phase == phase.Preparing
-			return s.StartMembers(ctx)
+			return s.Roller.StartMembers(ctx)
 		}),
-		engine.Once("isolate", s.Isolate),
-		engine.Once("prune members", s.Prune),
+		engine.Once("isolate", s.Membership.Isolate),
+		engine.Once("prune members", s.Membership.Prune),
 		engine.EachHost("make room", converge.MakeRoom),
 	)
 	if len(kube.Machines(s.Run)) > 0 {
 		steps = append(steps, engine.Once("deliver", func(ctx context.Context) error { return deliverBeforeRestarts(ctx, s) }))
 	}
 	steps = append(steps,
-		engine.Once("roll", s.Roll),
+		engine.Once("roll", s.Roller.Roll),
 		engine.Once("ready", func(ctx context.Context) error {
 			if err := s.Members.AwaitReady(ctx); err != nil || !s.Members.Ready.Blocked {
 				return err
@@ -97,13 +97,13 @@ func changeSteps(s *converge.State) []engine.Step {
 			return liftSeal(ctx, s)
 		}),
 		engine.EachHost("backups", install.Backup),
-		engine.Once("members", s.ChangeMembers),
-		engine.Once("verify", s.Verify),
-		engine.Once("move data", s.MoveData),
+		engine.Once("members", s.Membership.ChangeMembers),
+		engine.Once("verify", s.Verifier.Verify),
+		engine.Once("move data", s.Roller.MoveData),
 		engine.EachHost("tidy images", install.TidyImages),
 	)
-	restart := controlPlaneSteps(s, s.UpdateControlPlane)
-	return slices.Concat(steps, deliver, restart, []engine.Step{engine.Once("kubeadm", s.ExcludeOldInstaller)}, backupSteps(s))
+	restart := controlPlaneSteps(s, s.Kubernetes.UpdateControlPlane)
+	return slices.Concat(steps, deliver, restart, []engine.Step{engine.Once("kubeadm", s.Installer.ExcludeOldInstaller)}, backupSteps(s))
 }
 
 // deliverBeforeRestarts gives the kube-apiservers their files before they have to connect again. While
@@ -233,7 +233,7 @@ func carryOut(ctx context.Context, o Options, s *converge.State) error {
 	if err != nil {
 		return withJournals(ctx, s.Run, err)
 	}
-	if resumes || s.ServerChange != nil {
+	if resumes || s.Migration.ServerChange != nil {
 		return cmp.Or(changeServer(ctx, o, s), errServerChanged)
 	}
 	return withJournals(ctx, s.Run, s.Do(ctx, change...))
@@ -254,9 +254,9 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 	var kubernetes kube.Service
 	o.Show = func(p *plan.Plan) { // before the first change
 		if !p.Empty() {
-			kubernetes = s.ControlPlane().Service(ctx)
+			kubernetes = s.Kubernetes.ControlPlane().Service(ctx)
 		}
-		if creates = len(s.ControlPlane().Members.Leaving)+len(s.Only(func(h *engine.Host) bool { return h.Facts.Record.ClusterID != "" })) == 0; show != nil {
+		if creates = len(s.Kubernetes.ControlPlane().Members.Leaving)+len(s.Only(func(h *engine.Host) bool { return h.Facts.Record.ClusterID != "" })) == 0; show != nil {
 			show(p)
 		}
 	}
@@ -270,12 +270,12 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 		}
 		return nil, s.Changes(), err
 	}
-	if s.RememberVerified(ctx) {
+	if s.Ledger.RememberVerified(ctx) {
 		if err := s.Do(ctx, engine.Once("history/verified", failOnLostWrites(s))); err != nil {
 			return nil, s.Changes(), withJournals(ctx, s.Run, err)
 		}
 	}
-	s.RememberKubernetes(ctx, s.Readings)
+	s.Ledger.RememberKubernetes(ctx, s.Observer.Readings)
 	warnOfRivals(s)
 	warnOfClearSnapshots(s)
 	if err := endRestore(ctx, s); err != nil {
@@ -285,13 +285,14 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 		return nil, s.Changes(), err
 	}
 	if err := incomplete(ctx, s); err != nil {
-		s.KeepPictures(ctx)
+		s.Baselines.Keep(ctx)
 		return nil, s.Changes(), err
 	}
-	report = &Report{Status: verified(ctx, s), OutdatedLists: s.OutdatedLists}
+	report = &Report{Status: verified(ctx, s), OutdatedLists: s.Kubernetes.OutdatedLists}
 	if creates {
 		report.Open = findingsOf(openPoints(s))
-	} else if len(s.ControlPlane().Members.Leaving) > 0 || len(replaces) == 0 && slices.ContainsFunc(s.Plan.Changes, isPromotion) {
+	} else if len(s.Kubernetes.ControlPlane().Members.Leaving) > 0 || len(replaces) == 0 &&
+		slices.ContainsFunc(s.Approval.Plan.Changes, isPromotion) {
 		for _, h := range cluster.Hosts {
 			report.Endpoints = append(report.Endpoints, h.ClientURL())
 		}
@@ -324,12 +325,12 @@ func (r *Report) Problems() []Finding { return slices.Concat(r.KubernetesDown, r
 func (r *Report) askStatus(ctx context.Context, s *converge.State) {
 	read := converge.ReadOptions{APIServers: true, SkipDataSources: true}
 	// A problem of the first reading may have ended while the run waited for the members.
-	_, hadProblem := s.Findings.First()
-	wasIdleApply := s.Plan != nil && s.Plan.Empty() && s.Changes() == 0 // a repeated adopt or restore has no plan
+	_, hadProblem := s.Observer.Findings.First()
+	wasIdleApply := s.Approval.Plan != nil && s.Approval.Plan.Empty() && s.Changes() == 0 // a repeated adopt or restore has no plan
 	if wasIdleApply && !hadProblem {
-		read.HasFacts, read.Earlier = true, s.Readings
+		read.HasFacts, read.Earlier = true, s.Observer.Readings
 	}
-	seen := s.ReadCluster(ctx, read)
+	seen := s.Observer.ReadCluster(ctx, read)
 	writes := diagnosis.VerdictOf(s.Cluster.Name, seen.Evidence, seen.Findings).Kubernetes
 	r.KubernetesUnknown = writes == diagnosis.WritesUnknown
 	problems := findingsOf(slices.DeleteFunc(seen.Findings, func(f diagnosis.Finding) bool { return f.Warning }))
@@ -341,7 +342,8 @@ func (r *Report) askStatus(ctx context.Context, s *converge.State) {
 }
 
 func openPoints(s *converge.State) diagnosis.Findings {
-	return doctor.OpenPoints(s.Cluster, collector.Expiry(s.Bundle.Hosts[s.Cluster.Hosts[0].Name].Server.Cert), RenewalAdvice(s.Cluster))
+	return doctor.OpenPoints(s.Cluster, collector.Expiry(s.Desired.Bundle.Hosts[s.Cluster.Hosts[0].Name].Server.Cert),
+		RenewalAdvice(s.Cluster))
 }
 
 // warnOfOpenPoints is for a first apply that fails after it has created the cluster. The next one does not list them.

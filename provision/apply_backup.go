@@ -17,7 +17,7 @@ import (
 // is read only if a unit that names the location changes. The replacement of a member never waits for that.
 func checkBackupOwner(ctx context.Context, s *converge.State, seen *collector.Result) error {
 	to := datasource.BackupPlace(s.Cluster).URL
-	if to == "" || s.BackupBelongsToOriginal() || len(s.Replaces) > 0 || !slices.ContainsFunc(s.Hosts, changesBackupWriter) {
+	if to == "" || s.Copy.BackupBelongsToOriginal() || len(s.Replaces) > 0 || !slices.ContainsFunc(s.Hosts, changesBackupWriter) {
 		return nil
 	}
 	spans := seen.Spans()
@@ -25,12 +25,12 @@ func checkBackupOwner(ctx context.Context, s *converge.State, seen *collector.Re
 		tools := &datasource.Reader{Unlocked: true}
 		defer tools.TidyAll(ctx, s.Run)
 		var err error
-		if spans, err = datasource.Spans(ctx, s.Sources(), tools); err != nil { // the members check the location, too
+		if spans, err = datasource.Spans(ctx, s.Observer.Sources(), tools); err != nil { // the members check the location, too
 			s.Log.Debug("cannot read whose backup the location has", "to", to, "error", err)
 			return ctx.Err()
 		}
 	}
-	return datasource.CheckOwner(s.Sources(), spans, "")
+	return datasource.CheckOwner(s.Observer.Sources(), spans, "")
 }
 
 func changesBackupWriter(h *engine.Host) bool {

@@ -21,12 +21,12 @@ func changeIsInterrupted(s *converge.State) bool {
 // changeServer creates the cluster again on its locked hosts, with the server of the inventory and all of its data.
 // The revision goes on where it was, because no write is given up.
 func changeServer(ctx context.Context, o Options, s *converge.State) error {
-	if s.Plan != nil {
+	if s.Approval.Plan != nil {
 		if err := s.Do(ctx, engine.Once("distribute", s.Programs.DistributePlanned(s.Run))); err != nil {
 			return withJournals(ctx, s.Run, err)
 		}
 	}
-	if err := s.BeginAgain(); err != nil {
+	if err := s.Planner.BeginAgain(); err != nil {
 		return err
 	}
 	o.AskKubernetes = false // the rest of apply does so

@@ -67,8 +67,8 @@ func rememberSaved(ctx context.Context, s *converge.State, saved *snapshot.Saved
 			s.Log.Info("the records of the hosts cannot be read", "error", err)
 		}
 	}
-	s.FindCopy()
-	s.Note(func(e *workstation.Ledger) {
+	s.Copy.Find()
+	s.Ledger.Update(func(e *workstation.Ledger) {
 		if !e.SawOn(collector.TargetOf(s.Run).Records(), saved.ClusterID, saved.Revision) {
 			s.Report(engine.Warning, "snapshot", "", "the members were rolled back: the snapshot is of cluster "+saved.ClusterID+", "+
 				"which a restore has replaced; run muster status")

@@ -38,7 +38,7 @@ func withArchiveOf(ctx context.Context, cluster *inventory.Cluster, o Options, p
 		_ = withReachable(ctx, "backup", cluster, o, func(s *converge.State) error { // without a host, the first error stands
 			tools := datasource.Reader{Unlocked: true}
 			defer tools.TidyAll(ctx, s.Run)
-			err = datasource.ThroughHost(ctx, s.Sources(), &tools, err, do)
+			err = datasource.ThroughHost(ctx, s.Observer.Sources(), &tools, err, do)
 			return nil
 		})
 		return err
@@ -46,7 +46,7 @@ func withArchiveOf(ctx context.Context, cluster *inventory.Cluster, o Options, p
 	return withReachable(ctx, "backup", cluster, o, func(s *converge.State) error {
 		tools := datasource.Reader{Unlocked: true}
 		defer tools.TidyAll(ctx, s.Run)
-		return datasource.WithBackup(ctx, s.Sources(), &tools, place, do)
+		return datasource.WithBackup(ctx, s.Observer.Sources(), &tools, place, do)
 	})
 }
 
@@ -198,7 +198,7 @@ func holdState(
 		}
 		var tools datasource.Reader
 		defer tools.TidyAll(ctx, s.Run)
-		file, state, err := tools.HoldState(ctx, s.Sources(), candidates[0].Window, want.At, limit)
+		file, state, err := tools.HoldState(ctx, s.Observer.Sources(), candidates[0].Window, want.At, limit)
 		if err == nil {
 			held = &ArchivedState{State: state, File: file.String()}
 		}

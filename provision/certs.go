@@ -24,7 +24,7 @@ func renewalSteps(r *rotation.Rotation) []engine.Step {
 			return nil
 		}
 		return engine.Connect(ctx, h)
-	}, r.WithoutFailed)
+	}, r.Omissions.WithoutFailed)
 	steps := append([]engine.Step{connect, engine.Once("lock", r.Lock)}, readSteps(r.State, "facts", converge.ReadFacts)...)
 	return append(steps, engine.Once("preflight", func(ctx context.Context) error {
 		if err := leaveOutLost(ctx, r.State); err != nil {
@@ -63,21 +63,21 @@ func leaveOutLost(ctx context.Context, s *converge.State) error {
 	}
 	hasKey, _ := s.PKI.HasKey()
 	noKey := !hasKey && !s.Cluster.PKI.External
-	if !noKey && len(s.Findings.With(diagnosis.CertificatesExpired)) == 0 {
+	if !noKey && len(s.Observer.Findings.With(diagnosis.CertificatesExpired)) == 0 {
 		return nil
 	}
 	if noKey {
-		if err := checkMoved(seen, s.Findings); err != nil {
+		if err := checkMoved(seen, s.Observer.Findings); err != nil {
 			return engine.Local(err)
 		}
 	}
 	for _, h := range s.Hosts {
-		f, out := s.Findings.Lost(h.Name)
+		f, out := s.Observer.Findings.Lost(h.Name)
 		if !out && noKey { // apply needs a CA that can sign the new address
-			f, out = s.Findings.With(diagnosis.AddressChanged).About(h.Name)
+			f, out = s.Observer.Findings.With(diagnosis.AddressChanged).About(h.Name)
 		}
 		if !out && h.Facts.Record.Reclaimed() {
-			f, out = s.Findings.With(diagnosis.MemberStopped).About(h.Name)
+			f, out = s.Observer.Findings.With(diagnosis.MemberStopped).About(h.Name)
 		}
 		if out {
 			s.LeaveOut(h, fmt.Sprintf("this host is left out: %s; afterwards %s", f.What, f.Remedy))
@@ -217,7 +217,7 @@ func rotate(ctx context.Context, cluster *inventory.Cluster, o Options, until pk
 		if err := r.Do(ctx, append(openSteps(r), engine.Once("new CA", r.CheckShared(until)), start)...); err != nil {
 			return err
 		}
-		healthy := []engine.Step{engine.Once("ready", r.Members.AwaitReady), engine.Once("verify", r.Verify)}
+		healthy := []engine.Step{engine.Once("ready", r.Members.AwaitReady), engine.Once("verify", r.Verifier.Verify)}
 		if !r.HasExpired() {
 			if err := r.Do(ctx, healthy...); err != nil {
 				return err
@@ -260,7 +260,7 @@ func clientSteps(r *rotation.Rotation, phase pki.Phase) []engine.Step {
 	if r.HasExpired() && (phase == pki.Trusting || phase == pki.Issuing && len(r.Cluster.Siblings()) > 0) {
 		return deliver
 	}
-	return append(deliver, controlPlaneSteps(r.State, r.ControlPlane().LoadCA)...)
+	return append(deliver, controlPlaneSteps(r.State, r.Kubernetes.ControlPlane().LoadCA)...)
 }
 
 // certificates runs an operation on certificates.

@@ -82,7 +82,7 @@ func runRenewal(ctx context.Context, cluster *inventory.Cluster, o Options, whic
 		return nil, err
 	}
 	if !o.ByHand {
-		s.RememberRenewal(ctx)
+		s.Ledger.RememberRenewal(ctx)
 	}
 	phase, err := r.PKI.Rotation(ctx)
 	if err != nil {
@@ -132,7 +132,7 @@ func renew(ctx context.Context, r *rotation.Rotation, which Renewal) error {
 		engine.Once("certificates", noting(r.State, &kubernetes, r.RenewCertificates(which.dueIn(r.Cluster)))),
 		engine.Once("take up", r.RollCertificates),
 		engine.Once("ready", r.Members.AwaitReady),
-		engine.Once("verify", r.Verify))
+		engine.Once("verify", r.Verifier.Verify))
 	if err := r.Do(ctx, append(steps, deliver...)...); err != nil {
 		return err
 	}
@@ -140,12 +140,12 @@ func renew(ctx context.Context, r *rotation.Rotation, which Renewal) error {
 		noteShared(r.State)
 	}
 	presentNewCertificate(ctx, r.State)
-	r.RememberKubernetes(ctx, r.Readings)
+	r.Ledger.RememberKubernetes(ctx, r.Observer.Readings)
 	if err := stillWorks(ctx, r.State, kubernetes); err != nil {
 		return err
 	}
-	if r.Incomplete() == nil {
-		r.KeepPictures(ctx)
+	if r.Omissions.Incomplete() == nil {
+		r.Baselines.Keep(ctx)
 	}
 	return nil
 }
@@ -160,7 +160,7 @@ func presentNewCertificate(ctx context.Context, s *converge.State) {
 		return
 	}
 	_ = s.On(s.Hosts, func(h *engine.Host) error {
-		_, _ = apiserver.Reach(ctx, h, s.Hosts, s.Bundle) // a member that is not reached has no such connection
+		_, _ = apiserver.Reach(ctx, h, s.Hosts, s.Desired.Bundle) // a member that is not reached has no such connection
 		return nil
 	})
 }

@@ -56,7 +56,7 @@ func Doctor(ctx context.Context, cluster *inventory.Cluster, o Options) (*Checku
 		}
 	}
 	wg.Wait()
-	found := r.ReadCluster(ctx, converge.ReadOptions{
+	found := r.Observer.ReadCluster(ctx, converge.ReadOptions{
 		Unreachable: unreachable, HasFacts: true, Compare: true, APIServers: true, Fitness: true, EtcdPrefix: o.EtcdPrefix,
 	})
 	status := doctor.Status{Result: *found}

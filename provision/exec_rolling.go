@@ -194,8 +194,8 @@ func (r *rolling) confirmPauses(ctx context.Context) error {
 		if !slices.ContainsFunc(seats, func(one hostMember) bool { return one.State == s }) {
 			continue
 		}
-		voters := len(s.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, SkipDataSources: true}).Voters())
-		if s.Findings = s.Readings.Findings; voters > fragile || r.how.ConfirmPause == nil {
+		voters := len(s.Observer.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, SkipDataSources: true}).Voters())
+		if s.Observer.Findings = s.Observer.Readings.Findings; voters > fragile || r.how.ConfirmPause == nil {
 			continue
 		}
 		if err := refuseOtherCluster(s); err != nil {
@@ -234,7 +234,7 @@ func (r *rolling) run(ctx context.Context) error {
 		finished = append(finished, t)
 	}
 	for _, s := range r.all {
-		s.KeepPictures(ctx)
+		s.Baselines.Keep(ctx)
 	}
 	if len(r.unknown) > 0 {
 		err := fmt.Errorf("all hosts work, but it is not known whether the command has succeeded on %s: a reboot has cut it off", strings.Join(r.unknown, ", "))
@@ -247,7 +247,7 @@ func (r *rolling) run(ctx context.Context) error {
 // works, the machines of the others come first, because the command may bring them back.
 func (r *rolling) next(ctx context.Context) (*engine.Host, error) {
 	rank := map[*engine.Host]int{}
-	unserved := r.all[0].ControlPlane().Unserved(ctx)
+	unserved := r.all[0].Kubernetes.ControlPlane().Unserved(ctx)
 	if working := len(kube.Machines(r.all[0].Run)) - len(unserved); working == 1 {
 		for _, machine := range r.left {
 			if slices.Contains(unserved, machine.Name) {
@@ -283,13 +283,14 @@ func (r *rolling) next(ctx context.Context) (*engine.Host, error) {
 func (r *rolling) prepare(ctx context.Context, machine *engine.Host) (kube.Working, error) {
 	seats := r.membersOn(machine)
 	for _, one := range seats {
-		one.Findings = one.ReadCluster(ctx, converge.ReadOptions{Fitness: true, SkipDataSources: true}).Findings
+		one.Observer.Findings = one.Observer.ReadCluster(ctx, converge.ReadOptions{Fitness: true, SkipDataSources: true}).Findings
 		if err := refuseOtherCluster(one.State); err != nil {
 			return kube.Working{}, err
 		}
-		reboot := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Reboot, Names: []string{one.host.Name}}, one.Readings.Evidence)
-		disconnect := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Disconnect}, one.Readings.Evidence)
-		if err := one.Permit(ctx, reboot, disconnect); err != nil {
+		reboot := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Reboot, Names: []string{one.host.Name}},
+			one.Observer.Readings.Evidence)
+		disconnect := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Disconnect}, one.Observer.Readings.Evidence)
+		if err := one.Risks.Permit(ctx, reboot, disconnect); err != nil {
 			return kube.Working{}, err
 		}
 	}
@@ -313,11 +314,12 @@ func (r *rolling) beforeOutage(ctx context.Context, machine *engine.Host, seats 
 	state, outage := r.all[0], kube.Outage{Machine: machine.Name}
 	for _, one := range seats {
 		if one.State == r.all[0] || len(one.Cluster.Resources()) == 0 {
-			state, outage = one.State, kube.Outage{Machine: one.host.Name, Member: one.host.Name, Voters: len(one.Readings.Voters())}
+			state, outage = one.State, kube.Outage{Machine: one.host.Name, Member: one.host.Name,
+				Voters: len(one.Observer.Readings.Voters())}
 		}
 	}
-	outage.Accept = func(refusal *diagnosis.Refusal) error { return state.Permit(ctx, refusal) }
-	return state.ControlPlane().BeforeOutage(ctx, outage)
+	outage.Accept = func(refusal *diagnosis.Refusal) error { return state.Risks.Permit(ctx, refusal) }
+	return state.Kubernetes.ControlPlane().BeforeOutage(ctx, outage)
 }
 
 // refuseUnfinished keeps a run from taking a host while the command of a run that has stopped can still reboot another.

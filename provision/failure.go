@@ -48,7 +48,7 @@ func (f *Failure) Error() string {
 // incomplete returns the Failure of an operation that has left hosts out, or nil. It is a step, so
 // that the events and the hooks show it.
 func incomplete(ctx context.Context, s *converge.State) error {
-	err := cmp.Or(s.Incomplete(), s.UnsavedKeys)
+	err := cmp.Or(s.Omissions.Incomplete(), s.Omissions.UnsavedKeys)
 	if err == nil {
 		return nil
 	}
@@ -73,7 +73,7 @@ func stillWorks(ctx context.Context, s *converge.State, kubernetes kube.Service)
 // noting returns a step function that first notes whether Kubernetes works.
 func noting(s *converge.State, kubernetes *kube.Service, do func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
-		*kubernetes = s.ControlPlane().Service(ctx)
+		*kubernetes = s.Kubernetes.ControlPlane().Service(ctx)
 		return do(ctx)
 	}
 }

@@ -68,18 +68,18 @@ func findCauses(ctx context.Context, s *converge.State) *collector.Result {
 		return bootstrap.State == "existing" || h.Facts.Record.ClusterID != "" || h.Facts.MemberFile != "" && !wasInstalled(h) || h.Facts.Restoring.Snapshot != ""
 	})
 	if begun || neverInstalled(s) { // otherwise the first apply was interrupted
-		found = s.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, Compare: len(s.Replaces) > 0})
+		found = s.Observer.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, Compare: len(s.Replaces) > 0})
 	}
 	if err := found.Ledger.Err(); err != nil && begun {
 		s.Report(engine.Warning, "survey", "", err.Error()+", so it is unknown whether the members were rolled back")
 	}
-	s.Findings = found.Findings
+	s.Observer.Findings = found.Findings
 	return found
 }
 
 // withFindingFix gives a refusal the fix that status names.
 func withFindingFix(s *converge.State, err error) error {
-	f, found := s.Findings.Before(diagnosis.Verb(s.Operation), len(s.Replaces) > 0)
+	f, found := s.Observer.Findings.Before(diagnosis.Verb(s.Operation), len(s.Replaces) > 0)
 	if err == nil || !found || neverInstalled(s) || errors.Is(err, pki.ErrOutdated) {
 		return err
 	}
@@ -93,7 +93,7 @@ func withFindingFix(s *converge.State, err error) error {
 // refuseOtherCluster stops an operation whose inventory does not describe the cluster on its hosts.
 func refuseOtherCluster(s *converge.State) error {
 	found := &preflight.Error{}
-	for _, f := range s.Findings.Having(diagnosis.WrongHosts) {
+	for _, f := range s.Observer.Findings.Having(diagnosis.WrongHosts) {
 		if f.Blocks {
 			found.AddFinding(f)
 		}
@@ -104,7 +104,7 @@ func refuseOtherCluster(s *converge.State) error {
 // failOnLostWrites observes the members again after their start, and fails if they lack writes or cannot be asked.
 func failOnLostWrites(s *converge.State) func(context.Context) error {
 	return func(ctx context.Context) error {
-		seen := s.ReadCluster(ctx, converge.ReadOptions{})
+		seen := s.Observer.ReadCluster(ctx, converge.ReadOptions{})
 		f, found := seen.Findings.Having(diagnosis.DoubtsHistory).First()
 		switch {
 		case ctx.Err() != nil:
@@ -115,7 +115,7 @@ func failOnLostWrites(s *converge.State) func(context.Context) error {
 			return engine.Local(hint.Add(errors.New("it is not known whether the members were rolled back: none of them answers now"),
 				"run muster status"))
 		}
-		s.Remember(ctx, seen)
+		s.Ledger.Remember(ctx, seen)
 		return nil
 	}
 }

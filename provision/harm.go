@@ -52,12 +52,12 @@ func (o Options) accepting(s *converge.State, err error) (*converge.State, error
 		return Harm{Kind: HarmKind(r.Harm), Cluster: name, Code: string(r.Reason), Cause: r.Cause, Instead: r.Fix, Flag: r.Flag(name)}
 	}
 	if o.Accept != nil {
-		s.Accept = func(ctx context.Context, r *diagnosis.Refusal) (bool, error) { return o.Accept(ctx, harmOf(r)) }
+		s.Risks.Accept = func(ctx context.Context, r *diagnosis.Refusal) (bool, error) { return o.Accept(ctx, harmOf(r)) }
 	}
 	if o.Review == nil {
 		return s, nil
 	}
-	s.Review = func(known []*diagnosis.Refusal, complete bool, possible []diagnosis.Reason) error {
+	s.Risks.Review = func(known []*diagnosis.Refusal, complete bool, possible []diagnosis.Reason) error {
 		all := Harms{Cluster: name, Complete: complete}
 		for _, r := range known {
 			all.Known = append(all.Known, harmOf(r))
@@ -88,10 +88,11 @@ func CheckTakeDown(ctx context.Context, cluster *inventory.Cluster, o Options, d
 		return err
 	}
 	defer finish(s, o)
-	seen := s.ReadCluster(ctx, converge.ReadOptions{Unreachable: reach(ctx, s.Run), SkipDataSources: true, APIServers: down.Reboots})
+	seen := s.Observer.ReadCluster(ctx, converge.ReadOptions{Unreachable: reach(ctx, s.Run), SkipDataSources: true,
+		APIServers: down.Reboots})
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	op := diagnosis.Operation{Action: diagnosis.TakeDown, Names: down.Hosts, Reboots: down.Reboots, Instead: down.Instead}
-	return s.Permit(ctx, diagnosis.Allow(op, seen.Evidence))
+	return s.Risks.Permit(ctx, diagnosis.Allow(op, seen.Evidence))
 }

@@ -110,7 +110,7 @@ func certificatesDue(ctx context.Context, cluster *inventory.Cluster, o Options)
 	look := rotation.Rotation{State: s, KeepNames: true, Due: &due}
 	err = look.RenewCertificates(Renewal{}.dueIn(cluster))(ctx)
 	if err == nil && !due && !o.ByHand { // otherwise the renewal notes its own run
-		s.RememberRenewal(ctx)
+		s.Ledger.RememberRenewal(ctx)
 	}
 	return due, err
 }
@@ -126,7 +126,7 @@ func findDamaged(ctx context.Context, cluster *inventory.Cluster, o Options) (st
 	if err := someReached(s.Run, unreachable); err != nil {
 		return "", withJournals(ctx, s.Run, err)
 	}
-	seen := s.ReadCluster(ctx, converge.ReadOptions{Unreachable: unreachable, Compare: true})
+	seen := s.Observer.ReadCluster(ctx, converge.ReadOptions{Unreachable: unreachable, Compare: true})
 	found := seen.Findings
 	if f, blocked := found.Blocking(); blocked {
 		return "", hint.Add(fmt.Errorf("%s: %s", f.Where, f.What), f.Remedy)

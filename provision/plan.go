@@ -47,10 +47,10 @@ func planSteps(o Options, s *converge.State) []engine.Step {
 			if err := refuseOtherCluster(s); err != nil {
 				return withFindingFix(s, err)
 			}
-			return withFindingFix(s, s.SurveyFit(ctx))
+			return withFindingFix(s, s.Surveyor.SurveyFit(ctx))
 		}),
 		engine.Once("preflight", func(ctx context.Context) (err error) {
-			if err := s.Preflight(ctx); err != nil {
+			if err := s.Checks.Preflight(ctx); err != nil {
 				return withFindingFix(s, err)
 			}
 			if installed, err = checkReleases(ctx, s, o); err != nil {
@@ -60,13 +60,13 @@ func planSteps(o Options, s *converge.State) []engine.Step {
 		}),
 		engine.Once("history", func(context.Context) error { return refuseExisted(o, s, seen) }),
 		engine.Once("plan", func(ctx context.Context) error {
-			err := s.MakePlan(ctx)
+			err := s.Planner.MakePlan(ctx)
 			if errors.As(err, new(*preflight.Error)) { // only the unfit hosts need changes
 				return engine.Errors{{Step: "preflight", Err: withFindingFix(s, err)}}
 			}
 			if err == nil {
 				err = foreseeRetention(ctx, s, o)
-				s.Plan.Overview, s.Plan.Risks = overview(ctx, s, installed), s.Risks()
+				s.Approval.Plan.Overview, s.Approval.Plan.Risks = overview(ctx, s, installed), s.Risks.OfPlan()
 			}
 			return err
 		}),
@@ -95,15 +95,15 @@ func Plan(ctx context.Context, cluster *inventory.Cluster, o Options) (*plan.Pla
 	if err := s.Do(ctx, planSteps(o, s)...); err != nil {
 		return nil, withJournals(ctx, s.Run, err)
 	}
-	if s.ServerChange != nil { // an old checkout must not pass for an ordinary change
-		if err := s.Do(ctx, engine.Once("permit", s.PermitServerChange)); err != nil {
+	if s.Migration.ServerChange != nil { // an old checkout must not pass for an ordinary change
+		if err := s.Do(ctx, engine.Once("permit", s.Migration.PermitServerChange)); err != nil {
 			return nil, withJournals(ctx, s.Run, err)
 		}
 	}
-	if f, sick := s.Findings.Having(diagnosis.Unexplained).First(); sick {
+	if f, sick := s.Observer.Findings.Having(diagnosis.Unexplained).First(); sick {
 		s.Report(engine.Warning, "plan", "", f.Where+": "+f.What+"; "+f.Remedy)
 	}
-	return s.Plan, incomplete(ctx, s)
+	return s.Approval.Plan, incomplete(ctx, s)
 }
 
 // overview describes the plan of an operation whose hosts have been compared. installed has the release of
@@ -112,7 +112,7 @@ func overview(ctx context.Context, s *converge.State, installed map[string]strin
 	var servers, leader []string
 	names := map[*remote.Payload]string{}
 	for _, h := range s.Hosts {
-		view := s.Roster.Views[h.Name]
+		view := s.Observer.Roster.Views[h.Name]
 		switch restarts := planning.Restarts(h.Planned); {
 		case !wasInstalled(h):
 			o.NewHosts = append(o.NewHosts, h.Name)
@@ -143,10 +143,10 @@ func overview(ctx context.Context, s *converge.State, installed map[string]strin
 	}
 	slices.Sort(servers)
 	o.Server, o.Restarts = strings.Join(slices.Compact(servers), ", "), append(o.Restarts, leader...)
-	if change := s.ServerChange; change != nil {
+	if change := s.Migration.ServerChange; change != nil {
 		o.Server, o.Restarts = change.From+" -> "+change.To, []string{"all members at once"}
 	}
-	o.Harmful = s.Harmful()
+	o.Harmful = s.Risks.Harmful()
 	return o
 }
 
@@ -162,15 +162,15 @@ func serverName(program []byte) string {
 
 // surveyMove surveys a cluster whose inventory has only new hosts. They join it, and then its members leave.
 func surveyMove(ctx context.Context, s *converge.State, seen *collector.Result) error {
-	s.Members.Former, s.Findings = seen.Original.OrZero().Endpoints, nil // the findings are about the missing members
-	if err := s.Survey(ctx); err != nil {
+	s.Members.Former, s.Observer.Findings = seen.Original.OrZero().Endpoints, nil // the findings are about the missing members
+	if err := s.Surveyor.Survey(ctx); err != nil {
 		return err
 	}
-	if len(s.Roster.Members) == 0 || hexID(s.Roster.ClusterID) != seen.Original.OrZero().ClusterID {
+	if len(s.Observer.Roster.Members) == 0 || hexID(s.Observer.Roster.ClusterID) != seen.Original.OrZero().ClusterID {
 		return engine.Local(hint.Add(fmt.Errorf("the members at %s do not answer %s", strings.Join(s.Members.Former, ", "), s.Hosts[0].Name),
 			"open their client port and their peer port for the new hosts, and run the same command again"))
 	}
-	for _, l := range s.Roster.Members {
+	for _, l := range s.Observer.Roster.Members {
 		if err := checkMoving(s, seen, l); err != nil {
 			return engine.Local(err)
 		}
@@ -286,8 +286,8 @@ func beginCluster(s *converge.State) func(context.Context) error {
 		if !neverInstalled(s) {
 			return nil
 		}
-		s.ForgetCluster()
-		return s.ChooseToken()
+		s.Ledger.ForgetCluster()
+		return s.Surveyor.ChooseToken()
 	}
 }
 
@@ -309,7 +309,7 @@ func unformed(ctx context.Context, s *converge.State) []*engine.Host {
 		return nil
 	}
 	op := diagnosis.Operation{Action: diagnosis.Clear, Names: engine.Names(begun)}
-	if err := diagnosis.Allow(op, s.ReadInitialMembers(ctx, op.Names)); err != nil {
+	if err := diagnosis.Allow(op, s.Observer.ReadInitialMembers(ctx, op.Names)); err != nil {
 		s.Log.Debug("the cluster is not known to be unformed", "error", err)
 		return nil
 	}
@@ -344,8 +344,8 @@ func clearUnformed(o Options, s *converge.State) func(context.Context) error {
 			return nil // the comparison of the plans refuses
 		}
 		if o.Confirm != nil {
-			s.Plan = p
-			if err := s.Approve(o.Confirm)(ctx); err != nil {
+			s.Approval.Plan = p
+			if err := s.Approval.Approve(o.Confirm)(ctx); err != nil {
 				return err
 			}
 			if err := errors.Join(s.Lock(ctx), s.On(s.Hosts, func(h *engine.Host) error { return converge.ReadFacts(ctx, h) })); err != nil {

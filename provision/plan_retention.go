@@ -66,7 +66,7 @@ func shortensRetention(h *engine.Host) bool {
 
 // foreseeRetention finds the backups that a shorter retention deletes, as after a commit was reverted.
 func foreseeRetention(ctx context.Context, s *converge.State, o Options) error {
-	if err := s.Foresee(judgeScheduled(ctx, s)...); err != nil || !slices.ContainsFunc(s.Hosts, shortensRetention) {
+	if err := s.Risks.Foresee(judgeScheduled(ctx, s)...); err != nil || !slices.ContainsFunc(s.Hosts, shortensRetention) {
 		return err
 	}
 	b, objects := s.Cluster.Backup, 0
@@ -82,7 +82,7 @@ func foreseeRetention(ctx context.Context, s *converge.State, o Options) error {
 		s.Report(engine.Note, "plan", "", "the new retention deletes no object in "+b.To+" now")
 		return nil
 	}
-	return s.Foresee(converge.Risk(diagnosis.BackupsDeleted, cause))
+	return s.Risks.Foresee(converge.Risk(diagnosis.BackupsDeleted, cause))
 }
 
 // judgeScheduled does the same for backup.keep.

@@ -67,7 +67,7 @@ func rebuild(ctx context.Context, begun time.Time, o Options, how RecoverOptions
 	if r.Resumed {
 		next.BumpRevision, next.AboveKnown = r.Bump, false
 	}
-	s.Operation, s.Readings, s.Findings = "restore", nil, nil // the members have stopped since
+	s.Operation, s.Observer.Readings, s.Observer.Findings = "restore", nil, nil // the members have stopped since
 	restoring := &restore.Restore{State: s, Recovers: true, ChangesServer: r.ChangesServer, Before: r.Other}
 	restoring.SetPast(r.Past)
 	defer restoring.RemoveScratch()
@@ -111,7 +111,7 @@ func saveCopy(ctx context.Context, o Options, how RecoverOptions, r *recovery.Re
 			if r.ChangesServer {
 				return nil
 			}
-			if err := r.FindPrograms(ctx); err != nil {
+			if err := r.Servers.FindPrograms(ctx); err != nil {
 				return err
 			}
 			return cmp.Or(foreseeOtherServer(ctx, r.State), foreseeRetention(ctx, r.State, o))
@@ -124,7 +124,7 @@ func saveCopy(ctx context.Context, o Options, how RecoverOptions, r *recovery.Re
 	}
 	r.Operation = "restore" // so its hooks run before the members stop
 	stopped.hosts = r.Only(func(h *engine.Host) bool { return h.Facts.MemberRuns() })
-	stopped.served = r.Readings.Serves()
+	stopped.served = r.Observer.Readings.Serves()
 	err = r.Do(ctx, engine.Once("stop", r.Stop))
 	if r.File != "" && !r.ChangesServer { // Stop has saved data that was only in memory, and those members cannot start again
 		stopped.hosts = nil

@@ -45,7 +45,7 @@ func checkReleases(ctx context.Context, s *converge.State, o Options) (map[strin
 		installed[h.Name] = from.String()
 		change := releaseChange{
 			From: *from, To: *to, Muster: *semver.New(report.Release()),
-			Alone: len(s.Cluster.Hosts) == 1 && len(s.Roster.Members) <= 1, AllowDowngrade: o.AllowDowngrade,
+			Alone: len(s.Cluster.Hosts) == 1 && len(s.Observer.Roster.Members) <= 1, AllowDowngrade: o.AllowDowngrade,
 			Rebuilds: diagnosis.Verb(s.Operation).Rebuilds(),
 		}
 		if err := change.Check(); err != nil {
@@ -61,7 +61,7 @@ func checkReleases(ctx context.Context, s *converge.State, o Options) (map[strin
 // checkJoiningReleases refuses a musterd for a new host that could not replace that of a running member either.
 func checkJoiningReleases(ctx context.Context, s *converge.State, o Options) error {
 	joining := s.Only(func(h *engine.Host) bool { return h.Role.New() })
-	running := sync.OnceValue(func() []collector.Server { return s.RunningServers(ctx) })
+	running := sync.OnceValue(func() []collector.Server { return s.Observer.RunningServers(ctx) })
 	for _, h := range joining {
 		program, err := s.Programs.Find(ctx, install.ServerProgram, h.Server.Binary, h.Facts.Architecture())
 		if err != nil {

@@ -97,7 +97,7 @@ func spareAPIServers(ctx context.Context, r *removal.Removal) error {
 		if len(apiserver.Delivered(a, r.PKI)) == 0 {
 			return nil
 		}
-		if err := r.ControlPlane().MayDeleteFiles(ctx, a, r.Outlived()); err != nil {
+		if err := r.Kubernetes.ControlPlane().MayDeleteFiles(ctx, a, r.Outlived()); err != nil {
 			a.CertificatesManagedElsewhere = true
 			a.Warn("the certificates of the kube-apiserver stay, because " + err.Error())
 		}
@@ -140,8 +140,8 @@ func Reset(ctx context.Context, cluster *inventory.Cluster, o Options, reset Res
 		reset.Elsewhere()
 	}
 	if reset.Data && !elsewhere {
-		s.ForgetCluster()
-		return r.Changes(), s.EndCopy()
+		s.Ledger.ForgetCluster()
+		return r.Changes(), s.Copy.End()
 	}
 	return r.Changes(), nil
 }
@@ -168,16 +168,17 @@ func Remove(ctx context.Context, cluster *inventory.Cluster, o Options, host str
 	r := reset.removal(s, host)
 	var kubernetes kube.Service
 	steps := []engine.Step{
-		engine.Once("connect", s.ConnectPresent),
+		engine.Once("connect", s.Omissions.ConnectPresent),
 		engine.Once("lock", s.Lock),
 		engine.EachHost("facts", converge.ReadFactsAndTimeDisk),
 		engine.Once("preflight", func(ctx context.Context) error {
 			if err := r.Preflight(ctx); err != nil {
 				return err
 			}
-			s.Findings = s.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, SkipDataSources: true}).Findings
-			s.Findings = slices.DeleteFunc(s.Findings, func(f diagnosis.Finding) bool { // a copy is no member, and needs this command
-				m := s.Readings.Of(f.Where).Facts.OrZero().Mismatch
+			s.Observer.Findings = s.Observer.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, SkipDataSources: true}).Findings
+			s.Observer.Findings = slices.DeleteFunc(s.Observer.Findings, func(f diagnosis.Finding) bool {
+				// a copy is no member, and needs this command
+				m := s.Observer.Readings.Of(f.Where).Facts.OrZero().Mismatch
 				return m != nil && m.Copy
 			})
 			return refuseOtherCluster(s)
@@ -202,9 +203,9 @@ func Remove(ctx context.Context, cluster *inventory.Cluster, o Options, host str
 		return r.Changes(), withJournals(ctx, r.Run, err)
 	}
 	reset.tellKept(r)
-	s.NoteMembers(func(e *workstation.Ledger) {
+	s.Ledger.UpdateMembers(func(e *workstation.Ledger) {
 		e.SetMembers(slices.DeleteFunc(slices.Clone(e.Members), func(m workstation.Member) bool { return m.Name == host }))
 	})
-	s.RememberFormer(ctx)
+	s.Ledger.RememberFormer(ctx)
 	return r.Changes(), stillWorks(ctx, s, kubernetes)
 }

@@ -47,24 +47,24 @@ func (l *lastSave) announce(context.Context) error {
 		return l.announceRest()
 	}
 	var size int64
-	for _, view := range l.Roster.Views {
+	for _, view := range l.Observer.Roster.Views {
 		size = max(size, view.DBSize)
 	}
 	if err := scratch.CheckSpace(l.Members.BackupDir(beforeReset), size); err != nil {
-		if err := l.Foresee(unsaved(err)); err != nil {
+		if err := l.Risks.Foresee(unsaved(err)); err != nil {
 			return err
 		}
 	}
-	return l.Announce(diagnosis.OnlyCopy)
+	return l.Risks.Announce(diagnosis.OnlyCopy)
 }
 
 // announceRest lets an interrupted reset keep the flags of its first run.
 func (l *lastSave) announceRest() error {
 	isResumed := slices.ContainsFunc(l.Hosts, func(h *engine.Host) bool { return h.Facts.Record.ClusterID != "" && !h.Facts.Unit.Loaded })
 	if isResumed {
-		return l.Preview()
+		return l.Risks.Preview()
 	}
-	return l.Announce()
+	return l.Risks.Announce()
 }
 
 func unsaved(cause error) error {
@@ -80,9 +80,9 @@ func (l *lastSave) run(ctx context.Context) error {
 	err := l.save(ctx)
 	if err != nil && ctx.Err() == nil {
 		l.file = "" // a snapshot that was saved before the failure may lack writes, so it is no way back with all of them
-		err = l.Permit(ctx, unsaved(err))
+		err = l.Risks.Permit(ctx, unsaved(err))
 	} else if err == nil {
-		err = l.Announce() // an acceptance that this run has not needed must not stay in a script
+		err = l.Risks.Announce() // an acceptance that this run has not needed must not stay in a script
 	}
 	if err != nil {
 		l.resume(ctx)
@@ -112,9 +112,9 @@ func (l *lastSave) save(ctx context.Context) error {
 	if err := os.MkdirAll(place.Dir, 0o700); err != nil {
 		return err
 	}
-	serving := l.Only(func(h *engine.Host) bool { return l.Roster.Views[h.Name].Leader != 0 })
+	serving := l.Only(func(h *engine.Host) bool { return l.Observer.Roster.Views[h.Name].Leader != 0 })
 	for _, h := range serving {
-		size := l.Roster.Views[h.Name].DBSize
+		size := l.Observer.Roster.Views[h.Name].DBSize
 		if err := scratch.CheckSpace(place.Dir, size); err != nil { // the members need not stop for that
 			return err
 		}
@@ -129,7 +129,7 @@ func (l *lastSave) save(ctx context.Context) error {
 	if err := l.On(l.Hosts, func(h *engine.Host) error { return service.Stop(ctx, h) }); err != nil {
 		return err
 	}
-	all, err := l.tools.SaveStopped(ctx, l.Sources(), place)
+	all, err := l.tools.SaveStopped(ctx, l.Observer.Sources(), place)
 	for _, saved := range slices.Backward(all) {
 		l.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %s, from %s",
 			saved.Path, saved.Revision, plural.Of(saved.Keys, "key"), saved.Member))
@@ -139,10 +139,10 @@ func (l *lastSave) save(ctx context.Context) error {
 }
 
 func (l *lastSave) canReadLater(ctx context.Context, h *engine.Host, size int64) bool {
-	if h.Facts.Data != actual.DataFilled || !datasource.CanSaveLater(ctx, l.Sources(), h, size, 0) {
+	if h.Facts.Data != actual.DataFilled || !datasource.CanSaveLater(ctx, l.Observer.Sources(), h, size, 0) {
 		return false
 	}
-	_, err := l.tools.Program(ctx, l.Sources(), h)
+	_, err := l.tools.Program(ctx, l.Observer.Sources(), h)
 	return err == nil
 }
 
@@ -168,7 +168,7 @@ func (l *lastSave) saveFromMember(ctx context.Context, place snapshot.Place, ser
 // note lets status name the snapshot, should the run end before it has printed the way back.
 func (l *lastSave) note(saved *snapshot.Saved) {
 	l.file = saved.Path
-	l.Note(func(e *workstation.Ledger) { e.Saved(saved.ClusterID, saved.Revision) })
+	l.Ledger.Update(func(e *workstation.Ledger) { e.Saved(saved.ClusterID, saved.Revision) })
 }
 
 // resume lets the cluster serve again, also after the operator has interrupted.

@@ -85,7 +85,7 @@ func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *C
 			if s.Readable() == "" {
 				return nil
 			}
-			restarts.Left = s.ControlPlane().MissingKeys(ctx, s.Readable())
+			restarts.Left = s.Kubernetes.ControlPlane().MissingKeys(ctx, s.Readable())
 			for _, text := range restarts.Left {
 				s.Report(engine.Warning, "encryption keys", "", text)
 			}
@@ -116,10 +116,10 @@ func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *C
 		engine.EachHost("put aside", s.PutAside),
 		engine.EachHost("data directory", install.DataDirectory),
 		engine.EachHost("unit", install.Unit),
-		engine.Once("start", s.StartStopped),
-		engine.Once("restart if due", s.Roll),
+		engine.Once("start", s.Roller.StartStopped),
+		engine.Once("restart if due", s.Roller.Roll),
 		engine.Once("ready", s.AwaitService),
-		engine.Once("verify", s.Verify),
+		engine.Once("verify", s.Verifier.Verify),
 		engine.Once("compare", s.CompareKeys),
 		engine.EachHost("backups", install.Backup),
 		engine.EachHost("tidy images", install.TidyImages),
@@ -140,16 +140,16 @@ func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *C
 
 // foreseeOtherServer keeps an old checkout from changing the server of hosts with data, in passing.
 func foreseeOtherServer(ctx context.Context, s *converge.State) error {
-	if err := s.FindServerChange(ctx); err != nil {
+	if err := s.Migration.FindServerChange(ctx); err != nil {
 		return err
 	}
-	return s.ForeseeServerChange()
+	return s.Migration.ForeseeServerChange()
 }
 
 // dropCachesStep restarts the control plane. A component that fails must not leave the restore unfinished.
 func dropCachesStep(s *restore.Restore, kubernetes *kube.Service, restarts *ControlPlane) engine.Step {
 	return engine.Once(kube.Step, func(ctx context.Context) error {
-		plane := s.ControlPlane()
+		plane := s.Kubernetes.ControlPlane()
 		for _, url := range s.Moves().Gone {
 			plane.Members.Leaving = append(plane.Members.Leaving, collector.HostAt("", url))
 		}
@@ -267,7 +267,7 @@ func runRestore(ctx context.Context, begun time.Time, o Options, how RestoreOpti
 		s.NoteWayBack()
 		return nil, failure
 	}
-	s.RememberVerified(ctx)
+	s.Ledger.RememberVerified(ctx)
 	encryptWorkingCopy(ctx, s.State, how.File)
 	report := &RestoreReport{
 		Snapshot: s.Saved, Revision: s.Contents.Revision, Changes: s.Changes(), Elapsed: time.Since(begun), Status: verified(ctx, s.State),

@@ -110,7 +110,8 @@ func AbortRestore(ctx context.Context, cluster *inventory.Cluster, o Options) (*
 		engine.Once("lock", s.Lock),
 		engine.EachHost("facts", converge.ReadFactsAndTimeDisk),
 		engine.Once("preflight", func(ctx context.Context) error {
-			if err := s.CheckHosts(s.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, SkipDataSources: true})); err != nil {
+			seen := s.Observer.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, SkipDataSources: true})
+			if err := s.Checks.CheckHosts(seen); err != nil {
 				return err
 			}
 			return a.Find(ctx)
@@ -165,13 +166,13 @@ func awaitOld(ctx context.Context, a *restore.Abort, report *AbortReport) error 
 		err = liftSeal(ctx, s)
 	}
 	if err == nil {
-		err = s.Verify(ctx)
+		err = s.Verifier.Verify(ctx)
 	}
 	if err != nil {
 		cause := fmt.Errorf("the restore is given up and the old data is back, but the old cluster is not healthy: %w", err)
 		return hint.Add(cause, "run muster status")
 	}
-	s.Bundle, _, _ = s.PKI.Examine(desired.Certificates(s.Cluster)) // only for the dates in the report
+	s.Desired.Bundle, _, _ = s.PKI.Examine(desired.Certificates(s.Cluster)) // only for the dates in the report
 	status := verified(ctx, s)
 	report.Status = &status
 	return nil

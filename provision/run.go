@@ -139,7 +139,7 @@ func useClient(s *converge.State) {
 // finish runs the hooks after an operation and closes its connections. The operation is over:
 // a connection that does not close cleanly is only logged.
 func finish(s *converge.State, o Options) {
-	s.EndRecord(s.Incomplete() != nil)
+	s.EndRecord(s.Omissions.Incomplete() != nil)
 	s.AfterHooks()
 	if err := s.Close(); err != nil {
 		s.Log.Debug("close the connections", "error", err)

@@ -157,8 +157,8 @@ func GetStatus(ctx context.Context, cluster *inventory.Cluster, o Options) (*Sta
 
 // examine is GetStatus for a run that has tried to connect to its hosts, and has left out none.
 func examine(ctx context.Context, s *converge.State, o Options, unreachable []error, hasFacts bool) (*Status, *collector.Result, error) {
-	pictures := s.StartPictures(ctx)
-	found := s.ReadCluster(ctx, converge.ReadOptions{
+	pictures := s.Baselines.Start(ctx)
+	found := s.Observer.ReadCluster(ctx, converge.ReadOptions{
 		Unreachable: unreachable, HasFacts: hasFacts, Compare: true, APIServers: true, Fitness: true,
 		NoHashes: o.Quick, EtcdPrefix: o.EtcdPrefix, NewKubernetes: o.NewKubernetes,
 	})
@@ -168,7 +168,7 @@ func examine(ctx context.Context, s *converge.State, o Options, unreachable []er
 	if _, _, err := s.PKI.OpenClient(); err != nil && isNew {
 		return nil, nil, err
 	}
-	s.Remember(ctx, found)
+	s.Ledger.Remember(ctx, found)
 	status := statusOf(s, found)
 	for _, c := range pictures.Explain(ctx, found.Findings) {
 		status.Changes = append(status.Changes, MachineChange{Machine: c.Machine, Since: c.Since, Kind: c.Kind, What: c.Text, Time: c.Time})
@@ -212,17 +212,17 @@ func statusOf(s *converge.State, found *collector.Result) *Status {
 
 // verified is the status of a cluster that has just been verified. Later changes of its machines count from now.
 func verified(ctx context.Context, r *converge.State) Status {
-	r.KeepPictures(ctx)
+	r.Baselines.Keep(ctx)
 	s := blank(r)
 	views := make([]etcdclient.View, len(s.Members))
 	for i, h := range slices.Concat(r.Hosts, r.Absent) {
-		if r.Roster.Views[h.Name].MemberID == 0 {
+		if r.Observer.Roster.Views[h.Name].MemberID == 0 {
 			s.Members[i].Problem = "this operation has left out the host"
 			continue
 		}
-		views[i] = r.Roster.Views[h.Name]
+		views[i] = r.Observer.Roster.Views[h.Name]
 		s.Members[i].fill(views[i])
-		s.Members[i].CertificateExpires = collector.Expiry(r.Bundle.Hosts[h.Name].Server.Cert)
+		s.Members[i].CertificateExpires = collector.Expiry(r.Desired.Bundle.Hosts[h.Name].Server.Cert)
 	}
 	s.readReleases(ctx, r)
 	s.summarize(views, "")

@@ -37,7 +37,8 @@ func WatchStatus(ctx context.Context, cluster *inventory.Cluster, o Options, int
 		for i, h := range r.Hosts {
 			redials[i].keep(ctx, h, &unreachable[i])
 		}
-		status := statusOf(r, r.ReadCluster(ctx, converge.ReadOptions{Unreachable: unreachable, SkipDataSources: true, Fitness: true}))
+		status := statusOf(r, r.Observer.ReadCluster(ctx,
+			converge.ReadOptions{Unreachable: unreachable, SkipDataSources: true, Fitness: true}))
 		if ctx.Err() != nil {
 			return nil
 		}

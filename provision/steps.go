@@ -25,22 +25,22 @@ func installSteps(s *converge.State, between ...engine.Step) []engine.Step {
 		engine.EachHost("account", install.CreateSharedAccount(s.Run)),
 		engine.EachHost("directories", install.Directories),
 		engine.EachHost("programs", converge.ExceptRolling(s.Programs.Install)),
-	}, between, []engine.Step{engine.EachHost("files", s.InstallBeforeRoll)})
+	}, between, []engine.Step{engine.EachHost("files", s.Installer.InstallBeforeRoll)})
 }
 
 // connectStep connects to the hosts, and leaves out a minority that cannot be reached.
 func connectStep(s *converge.State) engine.Step {
 	if len(s.Replaces) > 0 {
-		return engine.Once("connect", s.ConnectPresent)
+		return engine.Once("connect", s.Omissions.ConnectPresent)
 	}
-	return engine.EachHostOr("connect", engine.Connect, s.WithoutFailed)
+	return engine.EachHostOr("connect", engine.Connect, s.Omissions.WithoutFailed)
 }
 
 // readSteps read the hosts and the machines with a kube-apiserver, and leave out a minority that cannot be read.
 func readSteps(s *converge.State, name string, look func(context.Context, *engine.Host) error) []engine.Step {
-	steps := []engine.Step{engine.EachHostOr(name, look, s.WithoutFailed)}
+	steps := []engine.Step{engine.EachHostOr(name, look, s.Omissions.WithoutFailed)}
 	if len(s.Cluster.Callers()) > 0 {
-		steps = append(steps, engine.Once("look at kube-apiservers", s.LookAtAPIServers))
+		steps = append(steps, engine.Once("look at kube-apiservers", s.Omissions.LookAtAPIServers))
 	}
 	return steps
 }
@@ -53,7 +53,7 @@ func apiServerSteps(s *converge.State) (look, deliver []engine.Step) {
 	}
 	return []engine.Step{engine.Once("look at kube-apiservers", apiserver.LookAll(s.Run))}, []engine.Step{
 		engine.Once("deliver", apiserver.Deliver(s.Run, s.PKI)),
-		engine.Once("reach", apiserver.Verify(s.Run, func() pki.Bundle { return s.Bundle })),
+		engine.Once("reach", apiserver.Verify(s.Run, func() pki.Bundle { return s.Desired.Bundle })),
 	}
 }
 
@@ -94,15 +94,15 @@ func backupSteps(s *converge.State) []engine.Step {
 		name, verify = "backup location", datasource.VerifySending
 	}
 	return []engine.Step{engine.Once(name, func(ctx context.Context) error {
-		if s.BackupBelongsToOriginal() {
+		if s.Copy.BackupBelongsToOriginal() {
 			return nil
 		}
-		leads := func(h *engine.Host) bool { v := s.Roster.Views[h.Name]; return v.Leader == v.MemberID }
+		leads := func(h *engine.Host) bool { v := s.Observer.Roster.Views[h.Name]; return v.Leader == v.MemberID }
 		if !s.Cluster.SendsSnapshots() && !slices.ContainsFunc(s.Hosts, leads) {
 			s.Report(engine.Warning, name, "", "the continuous backup was not checked: the leader, which writes it, is on a host that is left out")
 			return nil
 		}
-		err := verify(ctx, s.Sources())
+		err := verify(ctx, s.Observer.Sources())
 		switch {
 		case ctx.Err() != nil:
 		case err == nil:
@@ -114,7 +114,7 @@ func backupSteps(s *converge.State) []engine.Step {
 				err.Error()+"; the cluster has no current backup until that is repaired, and muster doctor names the fix")
 			return nil
 		default:
-			s.RememberVerified(ctx) // the cluster exists, although the run fails
+			s.Ledger.RememberVerified(ctx) // the cluster exists, although the run fails
 		}
 		return err
 	})}

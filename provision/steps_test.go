@@ -84,7 +84,7 @@ func TestApplyTakesEveryPlannedChange(t *testing.T) {
 		s, err := begin("apply", h.load(extra), o)
 		h.must(err)
 		err = s.Do(t.Context(), slices.Concat(applySteps(o, s))...)
-		if finish(s, o); err != nil || s.Plan.Empty() {
+		if finish(s, o); err != nil || s.Approval.Plan.Empty() {
 			t.Fatalf("with %q: error %v, or an empty plan", extra, err)
 		}
 		for _, c := range s.Hosts[0].Planned {

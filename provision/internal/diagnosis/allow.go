@@ -93,7 +93,7 @@ type Operation struct {
 
 // Allow returns a *Refusal unless the evidence shows that an operation is safe. Only Salvage goes on
 // with what is unknown: it is the last resort, and Rebuild names each failed reading before its confirmation.
-// converge.State.Permit lets the operator accept a refusal that has a Harm. Several of those are joined.
+// converge.Risks.Permit lets the operator accept a refusal that has a Harm. Several of those are joined.
 func Allow(op Operation, e Evidence) error {
 	c := newCluster(e)
 	dependents := e.Dependents.settled()

@@ -19,6 +19,8 @@ type Run struct {
 	Hosts     []*Host // the controllers, in the order of the inventory
 	// Absent are controllers that this operation leaves out.
 	Absent []*Host
+	// Replaces are the hosts whose members are dead and make room for new ones.
+	Replaces []string
 	// APIServers are the machines with a kube-apiserver. They run no member.
 	APIServers []*Host
 	Dialer     *remote.Dialer

@@ -9,6 +9,17 @@ import (
 	"muster/provision/plan"
 )
 
+// Approval holds the plan of a run, and keeps the run to the plan that the operator has approved.
+type Approval struct {
+	*engine.Run
+	risks *Risks
+
+	// Plan is what is to be done, once that is known.
+	Plan *plan.Plan
+
+	approved *plan.Plan
+}
+
 // ChangedError is a plan that is not the one that was approved.
 type ChangedError struct{ difference string }
 
@@ -41,7 +52,7 @@ func (e *UnplannedError) Hint() string {
 }
 
 // Approve shows the plan and continues only if it is accepted. An empty plan needs no approval.
-func (s *State) Approve(ask func(context.Context, *plan.Plan) (bool, error)) func(context.Context) error {
+func (s *Approval) Approve(ask func(context.Context, *plan.Plan) (bool, error)) func(context.Context) error {
 	return func(ctx context.Context) error {
 		s.approved = s.Plan
 		if s.Plan.Empty() {
@@ -54,13 +65,13 @@ func (s *State) Approve(ask func(context.Context, *plan.Plan) (bool, error)) fun
 		if !ok {
 			return engine.ErrDeclined
 		}
-		return s.PermitPlan(ctx)
+		return s.risks.PermitPlan(ctx)
 	}
 }
 
 // CheckApproved makes sure that the plan is the approved one: approved in this run, or earlier by its
 // fingerprint.
-func (s *State) CheckApproved(fingerprint string) func(context.Context) error {
+func (s *Approval) CheckApproved(fingerprint string) func(context.Context) error {
 	return func(context.Context) error {
 		if s.approved != nil {
 			if difference := plan.Difference(s.approved, s.Plan); difference != "" {
@@ -78,11 +89,19 @@ func (s *State) CheckApproved(fingerprint string) func(context.Context) error {
 }
 
 // Show shows the plan that is carried out.
-func (s *State) Show(show func(*plan.Plan)) func(context.Context) error {
+func (s *Approval) Show(show func(*plan.Plan)) func(context.Context) error {
 	return func(context.Context) error {
 		if show != nil {
 			show(s.Plan)
 		}
 		return nil
 	}
+}
+
+// allow refuses a change of the members that the plan does not list.
+func (s *Approval) allow(move planning.Move) error {
+	if s.Plan == nil || planning.Lists(s.Plan, move) {
+		return nil
+	}
+	return &UnplannedError{move}
 }

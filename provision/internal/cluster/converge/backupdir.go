@@ -27,9 +27,9 @@ answers 2 getent passwd "$2" >/dev/null || { [ "$owner" = 0:0 ] || exit 0; as="-
 answers 1 timeout 10 setpriv $as sh -c '[ -w "$1" ]' muster "$1" || section denied`
 
 // checkBackupDir refuses to create a cluster whose members could not write their continuous backup.
-func (s surveyor) checkBackupDir(ctx context.Context) error {
+func (s *Checks) checkBackupDir(ctx context.Context) error {
 	backup := s.Cluster.Backup
-	if backup == nil || !path.IsAbs(backup.To) || slices.ContainsFunc(s.Hosts, hasBegun) || len(s.Roster.Members) > 0 {
+	if backup == nil || !path.IsAbs(backup.To) || slices.ContainsFunc(s.Hosts, hasBegun) || len(s.observer.Roster.Members) > 0 {
 		return nil
 	}
 	answers := make([]section.List, len(s.Hosts))

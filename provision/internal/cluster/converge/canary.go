@@ -113,7 +113,7 @@ type rollback struct {
 }
 
 // rollBack restores the old files of a member, and returns the cause.
-func (s roller) rollBack(ctx context.Context, c *membership.Clients, h *engine.Host, to rollback, cause error) error {
+func (s *Roller) rollBack(ctx context.Context, c *membership.Clients, h *engine.Host, to rollback, cause error) error {
 	failure, was := &RolledBackError{Host: h.Name, Cause: cause, later: !to.first}, to.was
 	if !errors.As(cause, new(*kube.LostError)) { // that one quotes the log which has the reason
 		failure.Journal = service.Journal(ctx, h)
@@ -150,7 +150,7 @@ func (s roller) rollBack(ctx context.Context, c *membership.Clients, h *engine.H
 		return errors.Join(failure, err)
 	}
 	h.Serving = was
-	failure.Healthy = s.Members.Ready.Await(ctx, h) == nil
+	failure.Healthy = s.members.Ready.Await(ctx, h) == nil
 	announce()
 	if failure.Healthy {
 		failure.stillLost = to.working.Afresh().Await(ctx)

@@ -6,54 +6,69 @@ import (
 	"fmt"
 	"slices"
 
+	"muster/pki"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/actual"
 	"muster/provision/internal/step/apiserver"
+	"muster/provision/internal/step/install"
+	"muster/provision/internal/step/membership"
 	"muster/provision/internal/step/preflight"
 	"muster/provision/inventory"
 )
 
+// Checks are the preflight checks of the hosts.
+type Checks struct {
+	*engine.Run
+	pki       *pki.Store
+	programs  install.Programs
+	members   *membership.Cluster
+	desired   *Desired
+	observer  *Observer
+	servers   *Servers
+	migration *Migration
+}
+
 // Preflight refuses to begin when the operation cannot succeed, and prepares the programs.
-func (s *State) Preflight(ctx context.Context) error {
-	if err := preflight.Outdated(s.Run, s.PKI); err != nil {
+func (s *Checks) Preflight(ctx context.Context) error {
+	if err := preflight.Outdated(s.Run, s.pki); err != nil {
 		return err
 	}
-	preflight.WarnOfAbandonedCAs(s.Run, s.PKI)
+	preflight.WarnOfAbandonedCAs(s.Run, s.pki)
 	found, err := s.Examine(s.Hosts)
 	if err != nil {
 		return err
 	}
-	if f, blocked := s.Findings.Blocking(); blocked && s.Readings.Of(f.Where).Facts.OrZero().Mismatch == nil {
+	if f, blocked := s.observer.Findings.Blocking(); blocked && s.observer.Readings.Of(f.Where).Facts.OrZero().Mismatch == nil {
 		found.AddFinding(f)
 	}
 	if err := s.Refuse(found); err != nil {
-		return s.surveyor().withTriedAddresses(ctx, found)
+		return s.withTriedAddresses(ctx, found)
 	}
 	if missing := s.Cluster.Backup.MissingKeys(); missing != nil {
 		s.Report(engine.Warning, "preflight", "", "the hosts keep their keys of the continuous backup, because this workstation has none: "+missing.Text)
 	}
-	if _, err := s.Roster.Members.Moves(s.Members.Wanted()); err != nil {
+	if _, err := s.observer.Roster.Members.Moves(s.members.Wanted()); err != nil {
 		return err
 	}
-	if err := s.FindPrograms(ctx); err != nil {
+	if err := s.servers.FindPrograms(ctx); err != nil {
 		return err
 	}
-	if err := s.surveyor().checkUpgrades(ctx); err != nil {
+	if err := s.migration.checkUpgrades(ctx); err != nil {
 		return err
 	}
-	if err := s.CheckOutcome(ctx, NewData{}); err != nil {
+	if err := s.servers.CheckOutcome(ctx, NewData{}); err != nil {
 		return err
 	}
-	if err := s.surveyor().unlessHookOpens(s.surveyor().checkBackupDir(ctx)); err != nil {
+	if err := unlessHookOpens(s.Run, s.checkBackupDir(ctx)); err != nil {
 		return err
 	}
-	return s.surveyor().unlessHookOpens(s.surveyor().paths().Check(ctx))
+	return unlessHookOpens(s.Run, s.paths().Check(ctx))
 }
 
 // withTriedAddresses looks for addresses that work, if those of new members are the only problems.
-func (s surveyor) withTriedAddresses(ctx context.Context, found *preflight.Error) error {
+func (s *Checks) withTriedAddresses(ctx context.Context, found *preflight.Error) error {
 	paths := s.paths()
 	unusable, err := s.examiner().Examine(s.Only(hasNewAddress), preflight.Name)
 	if err != nil {
@@ -71,29 +86,29 @@ func hasNewAddress(h *engine.Host) bool {
 	return !hasBegun(h) || h.Serving.PeerURL != h.Want.Member.PeerURL || h.Serving.ClientURL != h.Want.Member.ClientURL
 }
 
-func (s surveyor) paths() preflight.Paths {
+func (s *Checks) paths() preflight.Paths {
 	// A member that is cut off must not keep another one from joining the rest.
-	members := s.Only(func(h *engine.Host) bool { return hasNewAddress(h) || s.Roster.Views[h.Name].Leader != 0 })
-	return preflight.Paths{Run: s.Run, Programs: s.Programs, Members: members, APIServers: s.APIServers, IsNew: hasNewAddress}
+	members := s.Only(func(h *engine.Host) bool { return hasNewAddress(h) || s.observer.Roster.Views[h.Name].Leader != 0 })
+	return preflight.Paths{Run: s.Run, Programs: s.programs, Members: members, APIServers: s.APIServers, IsNew: hasNewAddress}
 }
 
 // unlessHookOpens turns closed ports and directories into warnings if a hook that has not run yet may open them.
-func (s surveyor) unlessHookOpens(err error) error {
+func unlessHookOpens(r *engine.Run, err error) error {
 	pending := func(h inventory.Hook) bool {
-		return h.On == "before-host" || h.On == "before-apply" && diagnosis.Verb(s.Operation) == diagnosis.Plan
+		return h.On == "before-host" || h.On == "before-apply" && diagnosis.Verb(r.Operation) == diagnosis.Plan
 	}
 	var closed *preflight.Error
-	if !errors.As(err, &closed) || !slices.ContainsFunc(s.Cluster.Hooks, pending) {
+	if !errors.As(err, &closed) || !slices.ContainsFunc(r.Cluster.Hooks, pending) {
 		return err
 	}
 	for _, p := range closed.Problems {
-		s.Report(engine.Warning, "preflight", p.Host, p.Text+"; unless a hook does so, "+p.Hint)
+		r.Report(engine.Warning, "preflight", p.Host, p.Text+"; unless a hook does so, "+p.Hint)
 	}
 	return nil
 }
 
 // Refuse returns what was found as an error, after the warnings of all hosts.
-func (s *State) Refuse(found *preflight.Error) error {
+func (s *Checks) Refuse(found *preflight.Error) error {
 	for _, h := range s.Hosts {
 		preflight.Warnings(h)
 		for _, f := range collector.InMemory(s.Cluster, h.Want, h.Facts) {
@@ -106,10 +121,10 @@ func (s *State) Refuse(found *preflight.Error) error {
 }
 
 // Examine returns every reason not to begin, for hosts whose facts are known.
-func (s *State) Examine(hosts []*engine.Host) (*preflight.Error, error) {
-	found, err := s.surveyor().examiner().Examine(hosts,
-		preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock, s.surveyor().checkQuota,
-		preflight.AsRoot(preflight.Ports(nil), preflight.OwnData, s.surveyor().checkPlacement, s.surveyor().checkMove,
+func (s *Checks) Examine(hosts []*engine.Host) (*preflight.Error, error) {
+	found, err := s.examiner().Examine(hosts,
+		preflight.Privilege, preflight.Machine, preflight.Name, preflight.Pod, preflight.Space, preflight.Clock, s.checkQuota,
+		preflight.AsRoot(preflight.Ports(nil), preflight.OwnData, s.checkPlacement, s.checkMove,
 			preflight.Record, preflight.Interrupted, preflight.StoreKeys),
 	)
 	if err != nil {
@@ -126,17 +141,17 @@ func fitness() []preflight.Check {
 }
 
 // ExamineSetup is Examine without the checks that Findings have made already.
-func (s *State) ExamineSetup(hosts []*engine.Host) (*preflight.Error, error) {
+func (s *Checks) ExamineSetup(hosts []*engine.Host) (*preflight.Error, error) {
 	checks := []preflight.Check{preflight.Space, preflight.AsRoot(preflight.Record)}
-	if !s.Findings.ShowFitness() {
+	if !s.observer.Findings.ShowFitness() {
 		checks = slices.Concat(fitness(), checks, []preflight.Check{preflight.Clock, preflight.AsRoot(preflight.UnclaimedData)})
 	}
 	isProblem := func(f diagnosis.Finding) bool { return !f.Warning && f.Code != diagnosis.NotInstalled }
-	if !slices.ContainsFunc(s.Findings, isProblem) { // otherwise the findings say more about the data and the members
-		checks = append(checks, s.surveyor().checkQuota,
-			preflight.AsRoot(s.surveyor().checkPlacement, s.surveyor().checkMove, preflight.Interrupted, preflight.StoreKeys))
+	if !slices.ContainsFunc(s.observer.Findings, isProblem) { // otherwise the findings say more about the data and the members
+		checks = append(checks, s.checkQuota,
+			preflight.AsRoot(s.checkPlacement, s.checkMove, preflight.Interrupted, preflight.StoreKeys))
 	}
-	found, err := s.surveyor().examiner().Examine(hosts, checks...)
+	found, err := s.examiner().Examine(hosts, checks...)
 	if err != nil {
 		return nil, err
 	}
@@ -144,8 +159,8 @@ func (s *State) ExamineSetup(hosts []*engine.Host) (*preflight.Error, error) {
 }
 
 // ExamineAPIServers adds the problems of the machines with a kube-apiserver.
-func (s *State) ExamineAPIServers(found *preflight.Error) error {
-	more, err := apiserver.Examine(s.Run, s.PKI)
+func (s *Checks) ExamineAPIServers(found *preflight.Error) error {
+	more, err := apiserver.Examine(s.Run, s.pki)
 	if err != nil {
 		return err
 	}
@@ -153,10 +168,10 @@ func (s *State) ExamineAPIServers(found *preflight.Error) error {
 	return nil
 }
 
-func (s surveyor) examiner() preflight.Examiner { return preflight.Examiner{Run: s.Run, Store: s.PKI} }
+func (s *Checks) examiner() preflight.Examiner { return preflight.Examiner{Run: s.Run, Store: s.pki} }
 
 // checkPlacement describes the data of a host to the diagnosis, which decides whether its member may start.
-func (s surveyor) checkPlacement(e *preflight.Exam) error {
+func (s *Checks) checkPlacement(e *preflight.Exam) error {
 	f := e.Facts
 	p := diagnosis.Placement{
 		Host: e.Name, DataDir: e.Want.Member.DataDir, Unit: e.Unit().Title(),
@@ -173,64 +188,28 @@ func (s surveyor) checkPlacement(e *preflight.Exam) error {
 	case e.Role == engine.Replaced || f.Data == "":
 		return nil
 	}
-	if len(s.Roster.Members) > 0 {
-		p.Answering = fmt.Sprintf("%x", s.Roster.ClusterID)
+	if len(s.observer.Roster.Members) > 0 {
+		p.Answering = fmt.Sprintf("%x", s.observer.Roster.ClusterID)
 	}
-	if l, listed := s.Roster.Members.Find(e.Want.Member); listed {
-		p.ListedID, p.Started = fmt.Sprintf("%x", l.ID), s.hadData(e.Host, l)
+	if l, listed := s.observer.Roster.Members.Find(e.Want.Member); listed {
+		p.ListedID, p.Started = fmt.Sprintf("%x", l.ID), s.observer.hadData(e.Host, l)
 	}
-	if refusal, refused := p.Refusal(s.Findings); refused {
+	if refusal, refused := p.Refusal(s.observer.Findings); refused {
 		e.Found(refusal)
 	}
 	return nil
 }
 
-// ExaminePrograms loads the programs of the hosts, and returns what keeps them from running there.
-func (s *State) ExaminePrograms(ctx context.Context, hosts []*engine.Host) (*preflight.Error, error) {
-	found := &preflight.Error{}
-	for _, h := range hosts {
-		for _, b := range h.Want.Binaries {
-			content, err := s.Programs.For(ctx, h, b)
-			if err != nil {
-				return nil, engine.Local(err)
-			}
-			preflight.Program(found, h, b, content)
-		}
-	}
-	return found, nil
-}
-
-// FindPrograms loads every program that a host may need, and refuses hosts that cannot run them with their flags.
-func (s *State) FindPrograms(ctx context.Context) error {
-	found, err := s.ExaminePrograms(ctx, s.Hosts)
+// CheckHosts refuses to rebuild a cluster on hosts that belong to another one, or with an inventory
+// that is older than the cluster.
+func (s *Checks) CheckHosts(r *collector.Result) error {
+	found, err := preflight.Examiner{Run: s.Run, Store: s.pki}.Examine(s.Hosts,
+		preflight.AsRoot(preflight.Mounted, preflight.OwnData, preflight.Record, preflight.Resumable, preflight.StoreKeys))
 	if err != nil {
 		return err
 	}
-	if err := found.OrNil(); err != nil {
-		return err
+	if f, blocks := r.Findings.With(diagnosis.MembersDiffer).Blocking(); blocks {
+		found.AddFinding(f)
 	}
-	if err := s.surveyor().checkTokenSupport(ctx); err != nil {
-		return err
-	}
-	s.images = map[string]string{}
-	for _, h := range s.Hosts {
-		if !h.Unit().IsPod() {
-			continue
-		}
-		name, _, err := s.Programs.Image(ctx, h.Server.Binary, h.Facts.Architecture())
-		if err != nil {
-			return engine.Local(err)
-		}
-		s.images[h.Name] = name
-	}
-	if err := s.surveyor().tryServers(ctx); err != nil {
-		return err
-	}
-	if err := s.surveyor().checkTLSFlags(); err != nil {
-		return err
-	}
-	if err := s.surveyor().unlessHookOpens(s.surveyor().checkRevocationLists(ctx)); err != nil || len(s.images) == 0 {
-		return err
-	}
-	return s.UpdateWant()
+	return found.OrNil()
 }

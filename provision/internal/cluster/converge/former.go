@@ -13,7 +13,7 @@ import (
 )
 
 // RememberFormer notes on the hosts which members have left, after an operation has changed the member list of its checkout.
-func (s *State) RememberFormer(ctx context.Context) {
+func (s *Ledger) RememberFormer(ctx context.Context) {
 	known := collector.ReadLedger(s.Cluster).OrZero()
 	s.noteOnHosts(ctx, func(h *engine.Host, seen *actual.LastSeen) bool {
 		before := seen.Of(known.ClusterID)
@@ -30,11 +30,11 @@ func (s *State) RememberFormer(ctx context.Context) {
 
 // checkFormer keeps an older commit from adding a removed member again, whose machine may have been given away.
 // The member list of a current checkout lacks that member.
-func (s surveyor) checkFormer() error {
+func (s *Surveyor) checkFormer() error {
 	for _, h := range s.Only(func(h *engine.Host) bool { return h.Role == engine.Joins }) {
 		url := h.Want.Member.ClientURL
 		listed, _ := workstation.Listed(s.Cluster, url)
-		_, isMember := s.Roster.Members.Find(h.Want.Member)
+		_, isMember := s.observer.Roster.Members.Find(h.Want.Member)
 		hasLeft := slices.ContainsFunc(s.Hosts, func(other *engine.Host) bool {
 			return slices.Contains(other.Facts.LastSeen.Of(other.Facts.Record.ClusterID).Former, url)
 		})

@@ -46,7 +46,7 @@ func installedPeerURL(h *engine.Host) string {
 
 // planInterim returns the changes of a host before the first member moves and after the last one. The
 // comparison then leaves the files of these changes alone.
-func (s planner) planInterim(h *engine.Host) (before, after []plan.Change) {
+func (s *Certificates) planInterim(h *engine.Host) (before, after []plan.Change) {
 	cert, key := peerPair(h)
 	installed := h.Facts.Files[cert.Path].Text
 	if h.Role.New() || !hasBegun(h) || cert.Kept || installed == "" || installed == string(cert.Content) {
@@ -56,7 +56,7 @@ func (s planner) planInterim(h *engine.Host) (before, after []plan.Change) {
 		f.Kept = true
 		return plan.Change{Host: h.Name, Task: task, Action: plan.Update, Kind: kind, Name: f.Path, Details: details}
 	}
-	former, usable := s.Bundle.FormerNames(s.surveyor().certificateSpec(), h.Name, []byte(installed))
+	former, usable := s.desired.Bundle.FormerNames(s.desired.certificateSpec(), h.Name, []byte(installed))
 	if len(former) > 0 && hasInterim(h) {
 		cert.Kept = true
 	} else {
@@ -65,7 +65,7 @@ func (s planner) planInterim(h *engine.Host) (before, after []plan.Change) {
 		})) == 0 {
 			return nil, nil
 		}
-		if canSign, err := s.PKI.HasKey(); s.Cluster.PKI.External || err == nil && !canSign {
+		if canSign, err := s.pki.HasKey(); s.Cluster.PKI.External || err == nil && !canSign {
 			former, usable = nil, hasBothAddresses(h)
 		}
 		if !usable {
@@ -101,14 +101,14 @@ func hasBothAddresses(h *engine.Host) bool {
 }
 
 // signInterims creates the interim certificates of the plan.
-func (s surveyor) signInterims(ctx context.Context) error {
+func (s *Certificates) signInterims(ctx context.Context) error {
 	for _, h := range s.Hosts {
 		planned := s.interims[h.Name]
 		if len(planned.former) == 0 {
 			continue
 		}
 		var err error
-		if planned.text, err = s.PKI.Interim(ctx, s.certificateSpec(), h.Name, planned.former); err != nil {
+		if planned.text, err = s.pki.Interim(ctx, s.desired.certificateSpec(), h.Name, planned.former); err != nil {
 			return err
 		}
 		s.interims[h.Name] = planned
@@ -117,7 +117,7 @@ func (s surveyor) signInterims(ctx context.Context) error {
 }
 
 // writePeerFiles makes the changes of planInterim that have a task.
-func (s roller) writePeerFiles(ctx context.Context, h *engine.Host, task plan.Task) error {
+func (s *Certificates) writePeerFiles(ctx context.Context, h *engine.Host, task plan.Task) error {
 	var files []desired.File
 	for _, c := range h.Take(task) {
 		cert, key := peerPair(h)
@@ -131,13 +131,4 @@ func (s roller) writePeerFiles(ctx context.Context, h *engine.Host, task plan.Ta
 		files = append(files, f)
 	}
 	return install.Write(ctx, h, files)
-}
-
-// InstallBeforeRoll is InstallFiles, except that a healthy member that must be restarted only gets
-// what it needs while the others move.
-func (s *State) InstallBeforeRoll(ctx context.Context, h *engine.Host) error {
-	if err := s.roller().writePeerFiles(ctx, h, plan.WriteBeforeMove); err != nil {
-		return err
-	}
-	return ExceptRolling(s.InstallFiles)(ctx, h)
 }

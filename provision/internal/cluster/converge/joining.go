@@ -19,11 +19,11 @@ const changeServerFirst = "change the server on the present hosts first, with mu
 
 // RunningServers returns the servers of the members that new ones will join; none if no host joins. Members that
 // are about to leave count, too: the new ones get their data from them.
-func (s *State) RunningServers(ctx context.Context) (all []collector.Server) {
+func (s *Observer) RunningServers(ctx context.Context) (all []collector.Server) {
 	if !slices.ContainsFunc(s.Hosts, joins) {
 		return nil
 	}
-	config, err := etcdclient.TLS(s.Members.CA, s.Members.Client)
+	config, err := etcdclient.TLS(s.members.CA, s.members.Client)
 	if err != nil { // then no member has answered
 		return nil
 	}
@@ -45,8 +45,8 @@ func joins(h *engine.Host) bool { return h.Role.New() }
 
 // checkJoining refuses new members that the running ones could not work with. etcd adds such a member
 // to its list first, and some take over the cluster although the same step is unsafe in place.
-func (s surveyor) checkJoining(ctx context.Context, found *preflight.Error) {
-	running := s.RunningServers(ctx)
+func (s *Servers) checkJoining(ctx context.Context, found *preflight.Error) {
+	running := s.observer.RunningServers(ctx)
 	for _, r := range running {
 		if r.Unknown != "" {
 			s.Report(engine.Warning, "preflight", "", fmt.Sprintf("it is unknown whether %s runs musterd or etcd: %s", r.Name, r.Unknown))
@@ -54,7 +54,7 @@ func (s surveyor) checkJoining(ctx context.Context, found *preflight.Error) {
 	}
 	for _, h := range s.Only(joins) {
 		others := slices.DeleteFunc(slices.Clone(running), func(r collector.Server) bool { return s.hasServerOf(ctx, r.Name, h) })
-		if cause := whyNotJoin(s.etcds[h.Name], others); cause != "" {
+		if cause := whyNotJoin(s.desired.etcds[h.Name], others); cause != "" {
 			found.Add(h.Name, cause, changeServerFirst)
 		}
 		s.checkJoiningQuota(found, h, running)
@@ -62,12 +62,12 @@ func (s surveyor) checkJoining(ctx context.Context, found *preflight.Error) {
 }
 
 // hasServerOf reports whether a member has the program that a new host gets.
-func (s surveyor) hasServerOf(ctx context.Context, name string, joining *engine.Host) bool {
+func (s *Servers) hasServerOf(ctx context.Context, name string, joining *engine.Host) bool {
 	return slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool {
 		if h.Name != name || h.Server.Binary != joining.Server.Binary {
 			return false
 		}
-		program, err := s.Programs.Find(ctx, install.ServerProgram, h.Server.Binary, h.Facts.Architecture())
+		program, err := s.programs.Find(ctx, install.ServerProgram, h.Server.Binary, h.Facts.Architecture())
 		return err == nil && s.hasServer(h, program)
 	})
 }

@@ -11,12 +11,21 @@ import (
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/actual"
+	"muster/provision/internal/step/membership"
 	"muster/provision/internal/workstation"
 )
 
+// Ledger records how far the cluster has come, in the state file of the workstation and on the hosts.
+type Ledger struct {
+	*engine.Run
+	members  *membership.Cluster
+	copy     *Copy
+	observer *Observer
+}
+
 // Remember notes in the ledger how far a cluster has come, so that a later command notices if all
 // members are set back. It keeps the older state while a finding depends on it.
-func (s *State) Remember(ctx context.Context, r *collector.Result) {
+func (s *Ledger) Remember(ctx context.Context, r *collector.Result) {
 	if r.Ledger.Failed() || len(r.Findings.Having(diagnosis.KeepsLedger)) > 0 {
 		return
 	}
@@ -37,7 +46,7 @@ func (s *State) Remember(ctx context.Context, r *collector.Result) {
 }
 
 // RememberKubernetes notes which Kubernetes a cluster holds, unless the ledger has one that is lost. The result may be nil.
-func (s *State) RememberKubernetes(ctx context.Context, r *collector.Result) {
+func (s *Ledger) RememberKubernetes(ctx context.Context, r *collector.Result) {
 	if r == nil || !r.KubeIdentity.Present() {
 		return
 	}
@@ -48,7 +57,7 @@ func (s *State) RememberKubernetes(ctx context.Context, r *collector.Result) {
 	if lost || nothingNew {
 		return
 	}
-	s.Note(func(e *workstation.Ledger) {
+	s.Update(func(e *workstation.Ledger) {
 		if e.ClusterID == held.ClusterID {
 			e.Kubernetes = workstation.Kubernetes(held.Kubernetes)
 		}
@@ -69,9 +78,9 @@ func (s *State) RememberKubernetes(ctx context.Context, r *collector.Result) {
 const lastSeenEvery = time.Hour
 
 // RememberRenewal notes that the renewal cron job has left no certificate due.
-func (s *State) RememberRenewal(ctx context.Context) {
+func (s *Ledger) RememberRenewal(ctx context.Context) {
 	now := time.Now().UTC().Truncate(time.Second)
-	s.Note(func(e *workstation.Ledger) { e.RenewalRun = now })
+	s.Update(func(e *workstation.Ledger) { e.RenewalRun = now })
 	s.noteOnHosts(ctx, func(_ *engine.Host, seen *actual.LastSeen) bool {
 		due := now.Sub(seen.RenewalRun) >= lastSeenEvery
 		seen.RenewalRun = now
@@ -81,7 +90,7 @@ func (s *State) RememberRenewal(ctx context.Context) {
 
 // noteOnHosts writes the record of each host for which change returns true. One host is enough for the
 // next reader, so a failure is no error.
-func (s *State) noteOnHosts(ctx context.Context, change func(*engine.Host, *actual.LastSeen) bool) {
+func (s *Ledger) noteOnHosts(ctx context.Context, change func(*engine.Host, *actual.LastSeen) bool) {
 	_ = s.On(slices.Concat(s.Hosts, s.Absent), func(h *engine.Host) error { // remove goes on without the hosts that stay
 		seen := h.Facts.LastSeen
 		writable := h.Remote != nil && h.Remote.Privilege().Problem == "" && h.Facts.Record.ClusterID != "" && !seen.IsNewer()
@@ -100,13 +109,13 @@ func (s *State) noteOnHosts(ctx context.Context, change func(*engine.Host, *actu
 // RememberVerified is Remember for a cluster that an operation has just verified. Members that
 // it has started could not be compared with the ledger before. If they seem to lack writes, or do not
 // answer, it keeps the ledger and returns true.
-func (s *State) RememberVerified(ctx context.Context) (doubtful bool) {
+func (s *Ledger) RememberVerified(ctx context.Context) (doubtful bool) {
 	h := s.Hosts[0]
 	known, history := collector.ReadLedger(s.Cluster).OrZero(), collector.ReadHistory(ctx, collector.TargetHost(h))
 	known.UseHosts(collector.TargetOf(s.Run).Records())
 	s.RememberFormer(ctx)
 	told := history.OrZero()
-	clusterID := strconv.FormatUint(s.Roster.Views[h.Name].ClusterID, 16)
+	clusterID := strconv.FormatUint(s.observer.Roster.Views[h.Name].ClusterID, 16)
 	if !history.Present() {
 		return history.Failed() || known.Ended(clusterID)
 	}
@@ -117,11 +126,11 @@ func (s *State) RememberVerified(ctx context.Context) (doubtful bool) {
 	return !s.rememberHistory(ctx, clusterID, told)
 }
 
-func (s *State) rememberHistory(ctx context.Context, clusterID string, told report.History) (current bool) {
+func (s *Ledger) rememberHistory(ctx context.Context, clusterID string, told report.History) (current bool) {
 	lineage, _ := told.Lineage.MarshalText() // it never fails
 	hasLineage := len(told.Lineage.Terms) > 0
 	current = true // also if the ledger cannot be opened
-	s.Note(func(e *workstation.Ledger) {
+	s.Update(func(e *workstation.Ledger) {
 		if current = e.SawOn(collector.TargetOf(s.Run).Records(), clusterID, told.Revision); !current {
 			return
 		}
@@ -155,8 +164,8 @@ func (s *State) rememberHistory(ctx context.Context, clusterID string, told repo
 }
 
 // ForgetCluster notes that the operator has given up the data of the cluster. A ledger that cannot be read stays as it is.
-func (s *State) ForgetCluster() {
+func (s *Ledger) ForgetCluster() {
 	if collector.ReadLedger(s.Cluster).OrZero().ClusterID != "" {
-		s.NoteMembers((*workstation.Ledger).Delete)
+		s.UpdateMembers((*workstation.Ledger).Delete)
 	}
 }

@@ -19,10 +19,10 @@ import (
 )
 
 // moves reports whether the operation moves the data of a host. A replacement restarts no other member.
-func (s planner) moves(h *engine.Host) bool { return h.Move != nil && len(s.Replaces) == 0 }
+func (s *Desired) moves(h *engine.Host) bool { return h.Move != nil && len(s.Replaces) == 0 }
 
-func (s planner) planDataMove(h *engine.Host) {
-	if s.moves(h) {
+func (s *Planner) planDataMove(h *engine.Host) {
+	if s.desired.moves(h) {
 		h.Planned = append(h.Planned, plan.Change{
 			Host: h.Name, Task: plan.MoveData, Action: plan.Update, Kind: plan.Directory, Name: h.Move.To,
 			Details: []string{"the data moves here from " + h.Want.Member.DataDir + "; the member is stopped meanwhile"},
@@ -31,13 +31,13 @@ func (s planner) planDataMove(h *engine.Host) {
 }
 
 // checkMove refuses a new data directory that cannot take the data.
-func (s surveyor) checkMove(e *preflight.Exam) error {
-	if !s.planner().moves(e.Host) {
+func (s *Checks) checkMove(e *preflight.Exam) error {
+	if !s.desired.moves(e.Host) {
 		return nil
 	}
 	from, to, target := e.Want.Member.DataDir, e.Move.To, e.Move.Facts
 	back := ", or set dataDir: " + from
-	need := s.Roster.Views[e.Name].DBSize + preflight.DataMinimum
+	need := s.observer.Roster.Views[e.Name].DBSize + preflight.DataMinimum
 	switch free, known := target.Free["data"]; {
 	case isWithin(from, to) || isWithin(to, from):
 		e.Problem(fmt.Sprintf("the data cannot move from %s to %s, because one contains the other", from, to), "choose another directory"+back)
@@ -59,36 +59,36 @@ func (s surveyor) checkMove(e *preflight.Exam) error {
 
 // MoveData moves the data of a verified cluster to the directories of the inventory, one member at
 // a time, and verifies the cluster again.
-func (s *State) MoveData(ctx context.Context) error {
+func (s *Roller) MoveData(ctx context.Context) error {
 	due := s.Only(func(h *engine.Host) bool { return len(h.Take(plan.MoveData)) > 0 })
 	if len(due) == 0 {
 		return nil
 	}
-	c, err := s.Members.NewClients()
+	c, err := s.members.NewClients()
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	if err := s.Members.SaveFirst(ctx); err != nil {
+	if err := s.members.SaveFirst(ctx); err != nil {
 		return err
 	}
 	for _, h := range c.LeaderLast(ctx, due) {
-		if err := s.roller().beforeRestart(ctx, h); err != nil {
+		if err := s.kubernetes.beforeRestart(ctx, h); err != nil {
 			return err
 		}
 		if _, err = c.PrepareStop(ctx, h); err == nil {
-			err = s.ControlPlane().Turn(ctx, h, func() error { return s.roller().move(ctx, h) })
+			err = s.kubernetes.ControlPlane().Turn(ctx, h, func() error { return s.move(ctx, h) })
 		}
 		if err != nil {
 			return engine.OnHost(h.Name, err)
 		}
 	}
-	return s.Verify(ctx)
+	return s.verifier.Verify(ctx)
 }
 
 // move can be interrupted at any point. The unit decides which directory counts: until it is written
 // the next run makes a new copy, and afterwards the former directory is never used.
-func (s roller) move(ctx context.Context, h *engine.Host) error {
+func (s *Roller) move(ctx context.Context, h *engine.Host) error {
 	from, to, id := h.DataDir(), h.Move.To, h.Facts.Record.MemberID
 	if err := service.Stop(ctx, h); err != nil {
 		return err
@@ -114,7 +114,8 @@ func (s roller) move(ctx context.Context, h *engine.Host) error {
 		return err
 	}
 	h.MarkDataMoved(left)
-	for _, do := range []func(context.Context, *engine.Host) error{s.Compare, install.Unit, s.InstallFiles, install.Backup, service.Start, s.Members.Ready.Await} {
+	for _, do := range []func(context.Context, *engine.Host) error{s.installer.Compare, install.Unit, s.installer.InstallFiles,
+		install.Backup, service.Start, s.members.Ready.Await} {
 		if err := do(ctx, h); err != nil {
 			return err
 		}

@@ -14,8 +14,8 @@ import (
 // planKubeadm returns the change of kubeadm's configuration. Kubernetes may be down for the reason
 // that apply repairs, so a silent API is only a warning. A replacement changes only members,
 // and with a host left out the members may not be those of the inventory yet.
-func (s planner) planKubeadm(ctx context.Context) []plan.Change {
-	if len(s.Replaces) > 0 || s.Members.KeepOthers {
+func (s *Planner) planKubeadm(ctx context.Context) []plan.Change {
+	if len(s.Replaces) > 0 || s.members.KeepOthers {
 		return nil
 	}
 	change, err := kube.KubeadmOf(s.Run).Compare(ctx)
@@ -29,7 +29,7 @@ func (s planner) planKubeadm(ctx context.Context) []plan.Change {
 }
 
 // planOldData plans the retirement of an old unit, and of old data, with which etcd could start.
-func (s planner) planOldData(ctx context.Context, h *engine.Host) error {
+func (s *Planner) planOldData(ctx context.Context, h *engine.Host) error {
 	if len(s.Replaces) > 0 {
 		return nil
 	}
@@ -55,15 +55,15 @@ func (s planner) planOldData(ctx context.Context, h *engine.Host) error {
 
 // ExcludeOldInstaller makes the planned changes that keep kubeadm, or another installer, from
 // starting its own etcd.
-func (s *State) ExcludeOldInstaller(ctx context.Context) error {
+func (s *Installer) ExcludeOldInstaller(ctx context.Context) error {
 	due := s.Only(func(h *engine.Host) bool { return len(h.Take(plan.RetireOldData)) > 0 })
 	if err := s.On(due, func(h *engine.Host) error { return oldetcd.Retire(ctx, h) }); err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(s.Plan.Changes, func(c plan.Change) bool { return c.Kind == plan.ConfigMap }) {
+	if !slices.ContainsFunc(s.approval.Plan.Changes, func(c plan.Change) bool { return c.Kind == plan.ConfigMap }) {
 		return nil
 	}
-	if err := kube.KubeadmOf(s.Run).Update(ctx, kube.Patience(s.Members.Ready.Timeout)); err != nil {
+	if err := kube.KubeadmOf(s.Run).Update(ctx, kube.Patience(s.members.Ready.Timeout)); err != nil {
 		return hint.Add(err, "the members are healthy; run muster apply again when Kubernetes answers, and before kubeadm upgrade or kubeadm join")
 	}
 	return nil

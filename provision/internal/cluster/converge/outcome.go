@@ -23,20 +23,20 @@ type NewData struct {
 
 // CheckOutcome judges the cluster that apply, a move or a restore will produce, and refuses before the first change.
 // It comes after FindPrograms, because it depends on the server that each host gets.
-func (s *State) CheckOutcome(ctx context.Context, data NewData) error {
+func (s *Servers) CheckOutcome(ctx context.Context, data NewData) error {
 	if err := kube.CheckRequests(ctx, s.Run); err != nil {
 		return err
 	}
 	found := &preflight.Error{}
-	s.surveyor().checkJoining(ctx, found)
-	s.surveyor().checkRestoredQuota(ctx, found, data)
-	s.surveyor().checkWayBack(ctx, found, data)
+	s.checkJoining(ctx, found)
+	s.checkRestoredQuota(ctx, found, data)
+	s.checkWayBack(ctx, found, data)
 	return cmp.Or(ctx.Err(), found.OrNil())
 }
 
 // CheckQuota is the part of CheckOutcome that needs no program.
-func (s *State) CheckQuota(ctx context.Context, data NewData) error {
+func (s *Servers) CheckQuota(ctx context.Context, data NewData) error {
 	found := &preflight.Error{}
-	s.surveyor().checkRestoredQuota(ctx, found, data)
+	s.checkRestoredQuota(ctx, found, data)
 	return cmp.Or(ctx.Err(), found.OrNil())
 }

@@ -11,9 +11,23 @@ import (
 	"muster/provision/plan"
 )
 
+// Risks collects the harms of a run, and asks the operator about them.
+type Risks struct {
+	*engine.Run
+
+	// Accept asks the operator about a harm; nil accepts none. See Permit.
+	Accept func(context.Context, *diagnosis.Refusal) (bool, error)
+	// Review shows the harms that are known before a question; nil shows none. See Announce.
+	Review func(known []*diagnosis.Refusal, complete bool, possible []diagnosis.Reason) error
+
+	accepted map[acceptance]bool
+	foreseen []*diagnosis.Refusal // the harms of the run
+	pauses   []*diagnosis.Refusal // those of a plan that its confirmation accepts
+}
+
 // Foresee takes results of diagnosis.Allow. It notes each harm for Announce and Permit, so that the operator sees
 // them together, and returns a refusal that nobody can accept.
-func (s *State) Foresee(judged ...error) error {
+func (s *Risks) Foresee(judged ...error) error {
 	for _, err := range judged {
 		if err == nil {
 			continue
@@ -41,15 +55,15 @@ func Risk(reason diagnosis.Reason, cause string) error {
 }
 
 // ForgetHarms is for an operation that takes another course.
-func (s *State) ForgetHarms() { s.foreseen = nil }
+func (s *Risks) ForgetHarms() { s.foreseen = nil }
 
 // Announce shows all harms of the run before its question. possible are those that only a later step can find.
-func (s *State) Announce(possible ...diagnosis.Reason) error { return s.review(true, possible) }
+func (s *Risks) Announce(possible ...diagnosis.Reason) error { return s.review(true, possible) }
 
 // Preview is Announce for a question before which not all harms are known.
-func (s *State) Preview() error { return s.review(false, nil) }
+func (s *Risks) Preview() error { return s.review(false, nil) }
 
-func (s *State) review(complete bool, possible []diagnosis.Reason) error {
+func (s *Risks) review(complete bool, possible []diagnosis.Reason) error {
 	if s.Review == nil {
 		return nil
 	}
@@ -60,7 +74,7 @@ func (s *State) review(complete bool, possible []diagnosis.Reason) error {
 }
 
 // Permit is Foresee, and then returns the first harm that the operator does not accept. An accepted one holds for the rest of the run.
-func (s *State) Permit(ctx context.Context, judged ...error) error {
+func (s *Risks) Permit(ctx context.Context, judged ...error) error {
 	if err := s.Foresee(judged...); err != nil {
 		return err
 	}
@@ -80,7 +94,7 @@ type acceptance struct {
 	reason diagnosis.Reason
 }
 
-func (s *State) accept(ctx context.Context, refusal *diagnosis.Refusal) (err error) {
+func (s *Risks) accept(ctx context.Context, refusal *diagnosis.Refusal) (err error) {
 	key := acceptance{refusal.Harm, refusal.Reason}
 	agreed := s.accepted[key]
 	if !agreed && s.Accept != nil {
@@ -99,7 +113,7 @@ func (s *State) accept(ctx context.Context, refusal *diagnosis.Refusal) (err err
 }
 
 // PermitPlan is Permit for the harms of the plan.
-func (s *State) PermitPlan(ctx context.Context) error {
+func (s *Risks) PermitPlan(ctx context.Context) error {
 	if err := s.Announce(); err != nil {
 		return err
 	}
@@ -107,7 +121,7 @@ func (s *State) PermitPlan(ctx context.Context) error {
 }
 
 // foresee notes the harms of a plan. A pause needs no more than the confirmation of the plan that states it.
-func (s planner) foresee(judged error) {
+func (s *Risks) foresee(judged error) {
 	if refusal, ok := errors.AsType[*diagnosis.Refusal](judged); ok && refusal.Harm == diagnosis.Pause {
 		s.pauses = append(s.pauses, refusal)
 		return
@@ -115,8 +129,8 @@ func (s planner) foresee(judged error) {
 	_ = s.Foresee(judged) // each of these has a harm
 }
 
-// Risks returns the harms of the plan.
-func (s *State) Risks() (risks []plan.Risk) {
+// OfPlan returns the harms of the plan.
+func (s *Risks) OfPlan() (risks []plan.Risk) {
 	for _, r := range slices.Concat(s.foreseen, s.pauses) {
 		risks = append(risks, plan.Risk{Code: string(r.Reason), Cause: r.Cause, Instead: r.Fix, Flag: r.Flag(s.Cluster.Name)})
 	}
@@ -124,10 +138,10 @@ func (s *State) Risks() (risks []plan.Risk) {
 }
 
 // Harmful reports whether PermitPlan has a harm to ask about.
-func (s *State) Harmful() bool { return len(s.foreseen) > 0 }
+func (s *Risks) Harmful() bool { return len(s.foreseen) > 0 }
 
 // observation is empty after a first apply that was interrupted.
-func (s *State) observation() diagnosis.Evidence {
+func (s *Observer) observation() diagnosis.Evidence {
 	if s.Readings == nil {
 		return diagnosis.Evidence{}
 	}

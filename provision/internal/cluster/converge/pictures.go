@@ -14,9 +14,16 @@ import (
 	"muster/provision/internal/workstation"
 )
 
+// Baselines records the machines while they work, so that status can show what has changed on them.
+type Baselines struct {
+	*engine.Run
+	copy       *Copy
+	kubernetes *Kubernetes
+}
+
 // Pictures are the machines of a run as they are now, and as they were when they last worked.
 type Pictures struct {
-	s        *State
+	s        *Baselines
 	saved    map[string]baseline.Picture
 	taking   sync.WaitGroup
 	machines []*machinePictures
@@ -27,8 +34,8 @@ type machinePictures struct {
 	now, worked baseline.Picture
 }
 
-// StartPictures begins to take the pictures of the connected machines, beside other readings.
-func (s *State) StartPictures(ctx context.Context) *Pictures {
+// Start begins to take the pictures of the connected machines, beside other readings.
+func (s *Baselines) Start(ctx context.Context) *Pictures {
 	p := &Pictures{s: s, saved: workstation.ReadPictures(s.Cluster)}
 	p.take(ctx, s.Hosts, baseline.Read)
 	return p
@@ -76,19 +83,21 @@ func (p *Pictures) save(machines []*machinePictures) {
 	}
 }
 
-// KeepPictures follows an operation that has verified the cluster. A machine whose kube-apiserver does not work
+// Keep follows an operation that has verified the cluster. A machine whose kube-apiserver does not work
 // keeps its earlier picture, apart from what muster installs.
-func (s *State) KeepPictures(ctx context.Context) {
+func (s *Baselines) Keep(ctx context.Context) {
 	p := &Pictures{s: s, saved: workstation.ReadPictures(s.Cluster)}
 	callers := kube.Machines(s.Run)
-	if s.Copy.Is { // they are those of the original
+	if s.copy.Is { // they are those of the original
 		callers = nil
 	}
 	p.take(ctx, s.Only(func(h *engine.Host) bool { return !slices.Contains(callers, h) }), baseline.Keep)
 	works := make([]bool, len(callers))
 	var asking sync.WaitGroup
 	for i, h := range callers {
-		asking.Go(func() { works[i] = h.Remote != nil && !kube.APIServerHost(s.Run, h).Fails(ctx, s.ControlPlane().Owner) })
+		asking.Go(func() {
+			works[i] = h.Remote != nil && !kube.APIServerHost(s.Run, h).Fails(ctx, s.kubernetes.ControlPlane().Owner)
+		})
 	}
 	asking.Wait()
 	for i := range callers {

@@ -15,8 +15,8 @@ import (
 )
 
 // checkQuota refuses to lower the quota below the data of a member: the cluster would refuse writes.
-func (s surveyor) checkQuota(e *preflight.Exam) error {
-	view, wanted := s.Roster.Views[e.Name], serverflag.Quota(e.Server.Flags)
+func (s *Checks) checkQuota(e *preflight.Exam) error {
+	view, wanted := s.observer.Roster.Views[e.Name], serverflag.Quota(e.Server.Flags)
 	lowered := wanted < view.Quota || view.Quota < 0
 	if wanted > 0 && lowered && view.DBInUse > wanted {
 		e.Problem(fmt.Sprintf("the database has %s, so the cluster would refuse writes with a quota of %s",
@@ -28,11 +28,11 @@ func (s surveyor) checkQuota(e *preflight.Exam) error {
 
 // checkJoiningQuota refuses a new member whose smaller quota cannot take the data of the running ones. With
 // their quota it may join: a full cluster must be able to replace a member.
-func (s surveyor) checkJoiningQuota(found *preflight.Error, h *engine.Host, running []collector.Server) {
+func (s *Servers) checkJoiningQuota(found *preflight.Error, h *engine.Host, running []collector.Server) {
 	quota := serverflag.Quota(h.Server.Flags)
 	for _, r := range running {
 		size := r.InUse
-		if s.etcds[h.Name] != nil { // it receives the file of the leader, and counts the free pages
+		if s.desired.etcds[h.Name] != nil { // it receives the file of the leader, and counts the free pages
 			size = r.Size
 		}
 		if (quota < r.Quota || r.Quota < 0) && !scratch.FitsQuota(size, quota) {
@@ -46,10 +46,10 @@ func (s surveyor) checkJoiningQuota(found *preflight.Error, h *engine.Host, runn
 const MostGrowth = 4
 
 // checkRestoredQuota refuses a snapshot with which the restored cluster would refuse writes.
-func (s surveyor) checkRestoredQuota(ctx context.Context, found *preflight.Error, data NewData) {
+func (s *Servers) checkRestoredQuota(ctx context.Context, found *preflight.Error, data NewData) {
 	measured := map[bool]int64{}
 	for _, h := range data.Hosts {
-		quota, isEtcd := serverflag.Quota(h.Server.Flags), s.etcds[h.Name] != nil
+		quota, isEtcd := serverflag.Quota(h.Server.Flags), s.desired.etcds[h.Name] != nil
 		if data.fits(MostGrowth*data.Size, quota) || isEtcd && data.fits(data.Size, quota) {
 			continue // a small file needs no second reading
 		}

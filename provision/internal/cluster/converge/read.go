@@ -10,13 +10,35 @@ import (
 
 	"muster/pki"
 	"muster/provision/archive"
+	"muster/provision/etcdclient"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
+	"muster/provision/internal/etcd/connpool"
+	"muster/provision/internal/host/planning"
 	"muster/provision/internal/step/datasource"
+	"muster/provision/internal/step/install"
 	"muster/provision/internal/step/kube"
+	"muster/provision/internal/step/membership"
 	"muster/provision/internal/step/preflight"
 )
+
+// Observer reads the hosts and the members, and keeps what it has read last.
+type Observer struct {
+	*engine.Run
+	pki      *pki.Store
+	programs install.Programs
+	members  *membership.Cluster
+	copy     *Copy
+	desired  *Desired
+
+	// Roster is what the members said when they were last surveyed.
+	Roster membership.Roster
+	// Findings are the diagnosis of the cluster before it is surveyed; none for a new cluster.
+	Findings diagnosis.Findings
+	// Readings is the evidence that was read last; nil if there is none.
+	Readings *collector.Result
+}
 
 // ReadOptions say how much is observed.
 type ReadOptions struct {
@@ -44,7 +66,7 @@ type ReadOptions struct {
 }
 
 // ReadCluster reads the hosts of an operation, including those that it leaves out, and sets s.Readings.
-func (s *State) ReadCluster(ctx context.Context, o ReadOptions) *collector.Result {
+func (s *Observer) ReadCluster(ctx context.Context, o ReadOptions) *collector.Result {
 	hosts := slices.Concat(s.Hosts, s.Absent)
 	failed := make([]error, len(hosts))
 	copy(failed, o.Unreachable)
@@ -55,7 +77,7 @@ func (s *State) ReadCluster(ctx context.Context, o ReadOptions) *collector.Resul
 		}
 	}
 	all.Wait()
-	s.FindCopy()
+	s.copy.Find()
 	owner := collector.TargetOf(s.Run).Owner()
 	for _, h := range s.Hosts {
 		h.MarkRecord(owner.Record(collector.TargetHost(h)))
@@ -63,7 +85,7 @@ func (s *State) ReadCluster(ctx context.Context, o ReadOptions) *collector.Resul
 	// The wanted state depends on the facts: on an adoption, a copy, the etcd in a pod. Without this, status would report
 	// drift that plan does not see. Later readings of the same facts keep what a restore has changed in the wanted state.
 	if newFacts := s.Readings == nil || !o.HasFacts; newFacts {
-		if err := s.UpdateWant(); err != nil {
+		if err := s.desired.Update(); err != nil {
 			s.Log.Debug("determine the wanted state", "error", err)
 		}
 	}
@@ -91,14 +113,14 @@ func (s *State) ReadCluster(ctx context.Context, o ReadOptions) *collector.Resul
 }
 
 // examineFitness notes why apply would refuse each host that was read.
-func (s *State) examineFitness(cluster collector.Target) {
+func (s *Observer) examineFitness(cluster collector.Target) {
 	read := map[string]*collector.Host{}
 	for i, h := range cluster.Hosts {
 		if h.Remote != nil {
 			read[h.Name] = &cluster.Hosts[i]
 		}
 	}
-	found, err := preflight.Examiner{Run: s.Run, Store: s.PKI}.Examine(s.Only(func(h *engine.Host) bool { return read[h.Name] != nil }),
+	found, err := preflight.Examiner{Run: s.Run, Store: s.pki}.Examine(s.Only(func(h *engine.Host) bool { return read[h.Name] != nil }),
 		fitness()...)
 	if err != nil { // only the CA can be unreadable, which has a finding
 		s.Log.Debug("examine the hosts", "error", err)
@@ -110,15 +132,15 @@ func (s *State) examineFitness(cluster collector.Target) {
 	}
 }
 
-func (o ReadOptions) forCollector(s *State, own *datasource.Reader) collector.Options {
+func (o ReadOptions) forCollector(s *Observer, own *datasource.Reader) collector.Options {
 	read := collector.Options{
-		PKI: s.PKI, IsCopy: s.Copy.Is, Spared: s.BackupBelongsToOriginal(), Thorough: o.Compare, Hashes: o.Compare &&
+		PKI: s.pki, IsCopy: s.copy.Is, Spared: s.copy.BackupBelongsToOriginal(), Thorough: o.Compare, Hashes: o.Compare &&
 			!o.NoHashes, EtcdPrefix: o.EtcdPrefix,
 		Inspects: o.APIServers, NewKubernetes: o.NewKubernetes, Earlier: o.Earlier,
 		Rebuilding: o.Tools != nil, Salvaging: diagnosis.Verb(s.Operation) == diagnosis.Recover,
 		Note: func(text string) { s.Report(engine.Note, "compare keys", "", text) },
 	}
-	if err := preflight.Outdated(s.Run, s.PKI); errors.Is(err, pki.ErrOutdated) {
+	if err := preflight.Outdated(s.Run, s.pki); errors.Is(err, pki.ErrOutdated) {
 		read.Outdated = err
 	}
 	if !o.SkipDataSources {
@@ -128,13 +150,13 @@ func (o ReadOptions) forCollector(s *State, own *datasource.Reader) collector.Op
 }
 
 // Sources returns the part of the state with which package datasource reads data directories and backups.
-func (s *State) Sources() *datasource.Run {
-	return &datasource.Run{Run: s.Run, Programs: s.Programs, Members: s.Members, Roster: s.Roster, Spared: s.BackupBelongsToOriginal()}
+func (s *Observer) Sources() *datasource.Run {
+	return &datasource.Run{Run: s.Run, Programs: s.programs, Members: s.members, Roster: s.Roster, Spared: s.copy.BackupBelongsToOriginal()}
 }
 
 // tools implements collector.Tools.
 type tools struct {
-	s      *State
+	s      *Observer
 	reader *datasource.Reader
 }
 
@@ -157,20 +179,6 @@ func (t tools) Inspect(ctx context.Context, name string) (diagnosis.Data, error)
 	return diagnosis.Data{Found: found}, err
 }
 
-// CheckHosts refuses to rebuild a cluster on hosts that belong to another one, or with an inventory
-// that is older than the cluster.
-func (s *State) CheckHosts(r *collector.Result) error {
-	found, err := preflight.Examiner{Run: s.Run, Store: s.PKI}.Examine(s.Hosts,
-		preflight.AsRoot(preflight.Mounted, preflight.OwnData, preflight.Record, preflight.Resumable, preflight.StoreKeys))
-	if err != nil {
-		return err
-	}
-	if f, blocks := r.Findings.With(diagnosis.MembersDiffer).Blocking(); blocks {
-		found.AddFinding(f)
-	}
-	return found.OrNil()
-}
-
 // APIServerHosts returns the machines of a run on which a kube-apiserver is expected.
 func APIServerHosts(r *engine.Run) (callers []collector.APIServerHost) {
 	for _, h := range kube.Machines(r) {
@@ -180,8 +188,54 @@ func APIServerHosts(r *engine.Run) (callers []collector.APIServerHost) {
 }
 
 // ReadInitialMembers reads what shows whether the members of some hosts have ever had a leader.
-func (s *State) ReadInitialMembers(ctx context.Context, names []string) diagnosis.Evidence {
+func (s *Observer) ReadInitialMembers(ctx context.Context, names []string) diagnosis.Evidence {
 	reader := &datasource.Reader{Unlocked: true}
 	defer reader.TidyAll(ctx, s.Run)
 	return collector.ReadInitialMembers(ctx, s.Cluster, names, tools{s, reader})
+}
+
+// ConnectMembers begins new connections to the members, whose handshakes then take no time of their own.
+// The survey finds and reports all failures.
+func (s *Observer) ConnectMembers(ctx context.Context) {
+	ca, pair, err := s.pki.OpenClient()
+	if err != nil {
+		return
+	}
+	config, err := etcdclient.TLS(ca, pair)
+	if err != nil {
+		return
+	}
+	for _, h := range s.Hosts {
+		members := connpool.Through(h.Remote)
+		members.Reset()                                                 // the operator may have taken long to answer
+		go members.Reach(ctx, h.Serving.ClientURL, config, time.Second) //nolint:errcheck // see above
+	}
+}
+
+// Ask determines the roster from the members of some hosts. It asks those whose answer is not in Readings.
+func (s *Observer) Ask(ctx context.Context, hosts []*engine.Host) error {
+	c, err := s.members.NewClients()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	known := map[string]etcdclient.View{}
+	for _, h := range hosts {
+		if answer := s.Readings.Of(h.Name).Member.OrZero(); answer.Led() && answer.OwnRoute {
+			known[h.Name] = answer.View
+		}
+	}
+	s.Roster = c.Ask(ctx, hosts, known)
+	return nil
+}
+
+// isRestored reports whether the members come from a restore that has not ended.
+func (s *Observer) isRestored() bool {
+	state := collector.TargetOf(s.Run).Phase()
+	return slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return h.Facts.Restoring.Snapshot != "" && !state.IsOutdated(h.Facts) })
+}
+
+// hadData reports whether a listed member has had data. One that a restore has created has, even if it has never started.
+func (s *Observer) hadData(h *engine.Host, l planning.Listed) bool {
+	return len(l.ClientURLs) > 0 || (l.Name != "" && s.isRestored() && !h.Facts.Restoring.Moved)
 }

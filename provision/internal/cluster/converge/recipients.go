@@ -15,8 +15,8 @@ import (
 )
 
 // planSharing adds the changes of the recipients to a plan.
-func (s planner) planSharing(p *plan.Plan) error {
-	change, err := s.PKI.Sharing(desired.Certificates(s.Cluster))
+func (s *Certificates) planSharing(p *plan.Plan) error {
+	change, err := s.pki.Sharing(desired.Certificates(s.Cluster))
 	if err != nil {
 		return engine.Local(err)
 	}
@@ -32,14 +32,14 @@ func (s planner) planSharing(p *plan.Plan) error {
 	}
 	if change.Pending { // without its path, which differs between checkouts
 		add(plan.Update, plan.Directory, filepath.Base(s.Cluster.PKI.Dir), "all private keys are encrypted for pki.recipients")
-	} else if s.PKI.Exposure(desired.Certificates(s.Cluster)).Unencrypted {
+	} else if s.pki.Exposure(desired.Certificates(s.Cluster)).Unencrypted {
 		add(plan.Update, plan.Directory, filepath.Base(s.Cluster.PKI.Dir), "the saved keys of Kubernetes are encrypted like the CA key")
 	}
 	return nil
 }
 
-func (s planner) afterRemoval() string {
-	begun := s.PKI.Exposure(desired.Certificates(s.Cluster)).Phase != pki.Settled
+func (s *Certificates) afterRemoval() string {
+	begun := s.pki.Exposure(desired.Certificates(s.Cluster)).Phase != pki.Settled
 	text := "this key can still decrypt earlier copies of the directory, so replace "
 	if kubekeys.Exist(s.Cluster) {
 		text += "the keys of Kubernetes as its manual describes, and "
@@ -48,8 +48,8 @@ func (s planner) afterRemoval() string {
 }
 
 // Share encrypts the keys on the workstation for the recipients of the inventory.
-func (s *State) Share(ctx context.Context) error {
-	change, err := s.PKI.Share(ctx, desired.Certificates(s.Cluster))
+func (s *Certificates) Share(ctx context.Context) error {
+	change, err := s.pki.Share(ctx, desired.Certificates(s.Cluster))
 	if err != nil {
 		return engine.Local(err)
 	}
@@ -58,7 +58,7 @@ func (s *State) Share(ctx context.Context) error {
 	}
 	for _, r := range change.Removed {
 		s.Changed("certificates", fmt.Sprintf("removed the recipient %s", r))
-		s.Report(engine.Warning, "certificates", "", fmt.Sprintf("%s: %s", r, s.planner().afterRemoval()))
+		s.Report(engine.Warning, "certificates", "", fmt.Sprintf("%s: %s", r, s.afterRemoval()))
 	}
 	if change.Pending {
 		s.Changed("certificates", fmt.Sprintf("encrypted the keys in %s for pki.recipients; commit the directory", s.Cluster.PKI.Dir))
@@ -68,8 +68,8 @@ func (s *State) Share(ctx context.Context) error {
 }
 
 // encryptKubernetesKeys only warns: a missing passphrase must not keep a cluster from being repaired, and status reports the keys.
-func (s *State) encryptKubernetesKeys(ctx context.Context) {
-	switch changed, err := s.PKI.EncryptKubernetesKeys(ctx); {
+func (s *Certificates) encryptKubernetesKeys(ctx context.Context) {
+	switch changed, err := s.pki.EncryptKubernetesKeys(ctx); {
 	case err != nil:
 		text := fmt.Sprintf("the saved keys of Kubernetes are still not encrypted: %v; %s", err, hint.Of(err))
 		s.Report(engine.Warning, "certificates", "", text)

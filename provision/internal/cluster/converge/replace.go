@@ -22,11 +22,11 @@ import (
 )
 
 // noQuorum returns the error of a replacement that the cluster cannot agree on.
-func (s surveyor) noQuorum() error {
+func (s *Surveyor) noQuorum() error {
 	err := errors.New("no member answers, and without a majority no member can be replaced")
-	f, found := s.Findings.Having(diagnosis.LostQuorum).First()
+	f, found := s.observer.Findings.Having(diagnosis.LostQuorum).First()
 	if !found {
-		f, found = s.Findings.First()
+		f, found = s.observer.Findings.First()
 	}
 	if !found {
 		return hint.Add(err, "run muster status")
@@ -35,9 +35,9 @@ func (s surveyor) noQuorum() error {
 }
 
 // cannotAsk returns the error of a replacement without a valid client certificate.
-func (s surveyor) cannotAsk(cause error) error {
+func (s *Surveyor) cannotAsk(cause error) error {
 	err := fmt.Errorf("ask the members: %w", cause)
-	if len(s.Bundle.CA) == 0 {
+	if len(s.desired.Bundle.CA) == 0 {
 		return hint.Add(err, "set pki.dir to the directory that the cluster was created with, or run muster certs recover")
 	}
 	return hint.Add(err, "run muster certs renew, then this command again")
@@ -45,32 +45,32 @@ func (s surveyor) cannotAsk(cause error) error {
 
 // markReplaced finds the members to replace, whose data is lost, useless or wrong. It finds none
 // where the member is healthy or is the new one already.
-func (s surveyor) markReplaced() error {
-	if len(s.Replaces) > 0 && len(s.Roster.Members) == 0 {
+func (s *Surveyor) markReplaced() error {
+	if len(s.Replaces) > 0 && len(s.observer.Roster.Members) == 0 {
 		return s.noQuorum()
 	}
 	s.wrongData = map[string]uint64{}
 	for _, h := range s.Only(func(h *engine.Host) bool { return slices.Contains(s.Replaces, h.Name) }) {
-		l, listed := s.Roster.Members.Find(h.Want.Member)
+		l, listed := s.observer.Roster.Members.Find(h.Want.Member)
 		record := h.Facts.Record
 		hasData := h.Facts.Data == actual.DataFilled
 		replace := func() {
 			h.Role = engine.Replaced
-			s.Members.Replaced = append(s.Members.Replaced, l.ID)
-			i := slices.IndexFunc(s.Roster.Members, func(m planning.Listed) bool { return m.ID == l.ID })
-			s.Roster.Members[i].Replaced, s.Roster.Members[i].Alive = true, false
+			s.members.Replaced = append(s.members.Replaced, l.ID)
+			i := slices.IndexFunc(s.observer.Roster.Members, func(m planning.Listed) bool { return m.ID == l.ID })
+			s.observer.Roster.Members[i].Replaced, s.observer.Roster.Members[i].Alive = true, false
 		}
-		_, wrong := s.Findings.With(diagnosis.DataDiffers).About(h.Name)
-		_, lost := s.Findings.Lost(h.Name)
+		_, wrong := s.observer.Findings.With(diagnosis.DataDiffers).About(h.Name)
+		_, lost := s.observer.Findings.Lost(h.Name)
 		switch {
 		case listed && l.Alive && (wrong || lost): // a member goes on with deleted files
 			s.wrongData[h.Name] = l.ID
 			replace()
 		case listed && l.Alive:
 			h.Warn(fmt.Sprintf("the member on %s is healthy (%x), so there is nothing to replace", h.Name, l.ID))
-		case listed && s.hadData(h, l) && (!hasData || lost || record.MemberID == fmt.Sprintf("%x", l.ID)):
+		case listed && s.observer.hadData(h, l) && (!hasData || lost || record.MemberID == fmt.Sprintf("%x", l.ID)):
 			replace()
-		case s.Readings.Of(h.Name).Facts.OrZero().Unfinished.Lost: // its restore has removed the IDs from the record
+		case s.observer.Readings.Of(h.Name).Facts.OrZero().Unfinished.Lost: // its restore has removed the IDs from the record
 			h.Role = engine.Replaced
 		case hasData && (record.MemberID != "" || listed && lost) || !hasData && record.ClusterID != "":
 			h.Role = engine.Replaced // the member of this data is not in the list any more
@@ -81,7 +81,7 @@ func (s surveyor) markReplaced() error {
 
 // ConnectPresent connects to the hosts. Those that cannot be reached are left out, except the
 // ones to replace: the cluster can get new members while others are lost.
-func (s *State) ConnectPresent(ctx context.Context) error {
+func (s *Omissions) ConnectPresent(ctx context.Context) error {
 	failed := make([]error, len(s.Hosts))
 	all := s.Hosts
 	err := s.On(all, func(h *engine.Host) error {
@@ -104,15 +104,16 @@ func (s *State) ConnectPresent(ctx context.Context) error {
 }
 
 // leaveOutLost leaves out the hosts that have lost their data and are not to be replaced now.
-func (s surveyor) leaveOutLost() {
+func (s *Surveyor) leaveOutLost() {
 	if len(s.Replaces) == 0 {
 		return
 	}
 	for _, h := range s.Hosts {
-		l, listed := s.Roster.Members.Find(h.Want.Member)
-		isDead := listed && s.hadData(h, l) && !l.Alive
+		l, listed := s.observer.Roster.Members.Find(h.Want.Member)
+		isDead := listed && s.observer.hadData(h, l) && !l.Alive
 		if isDead && h.Facts.Data != actual.DataFilled && !slices.Contains(s.Replaces, h.Name) {
-			s.Roster.Members[slices.IndexFunc(s.Roster.Members, func(m planning.Listed) bool { return m.ID == l.ID })].Ignored = true
+			s.observer.Roster.Members[slices.IndexFunc(s.observer.Roster.Members,
+				func(m planning.Listed) bool { return m.ID == l.ID })].Ignored = true
 			s.LeaveOut(h, fmt.Sprintf("this host is left out, because its data is lost; run muster replace %s for it, too", h.Name))
 		}
 	}

@@ -9,7 +9,7 @@ import (
 
 // planRestoreEnd adds what a restore has left on a host. Its last steps need all hosts, and would
 // delay a replacement.
-func (s planner) planRestoreEnd(h *engine.Host) {
+func (s *Planner) planRestoreEnd(h *engine.Host) {
 	if h.Facts.Restoring.Snapshot == "" {
 		return
 	}

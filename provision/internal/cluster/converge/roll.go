@@ -8,13 +8,25 @@ import (
 	"slices"
 
 	"muster/provision/internal/engine"
-	"muster/provision/internal/step/install"
+	"muster/provision/internal/host/planning"
 	"muster/provision/internal/step/kube"
 	"muster/provision/internal/step/membership"
 	"muster/provision/internal/step/service"
 	"muster/provision/plan"
 	"muster/provision/remote"
 )
+
+// Roller starts the members, and changes running ones one at a time.
+type Roller struct {
+	*engine.Run
+	members    *membership.Cluster
+	desired    *Desired
+	observer   *Observer
+	approval   *Approval
+	kubernetes *Kubernetes
+	installer  *Installer
+	verifier   *Verifier
+}
 
 // ExceptRolling skips the hosts with a healthy member that must be restarted: Roll installs
 // everything there, one host after the other.
@@ -30,7 +42,7 @@ func ExceptRolling(do func(context.Context, *engine.Host) error) func(context.Co
 // StartMembers starts every member that does not run, at the same time, except new ones: a
 // member is ready only when a majority is there. The server creates a cluster only in an empty
 // data directory, and the checks have made sure that this is wanted.
-func (s *State) StartMembers(ctx context.Context) error {
+func (s *Roller) StartMembers(ctx context.Context) error {
 	return s.On(s.Hosts, func(h *engine.Host) error {
 		if h.Role.New() || len(h.Take(plan.StartMember)) == 0 {
 			return nil
@@ -40,7 +52,7 @@ func (s *State) StartMembers(ctx context.Context) error {
 }
 
 // StartStopped starts every member that does not run.
-func (s *State) StartStopped(ctx context.Context) error {
+func (s *Roller) StartStopped(ctx context.Context) error {
 	return s.On(s.Hosts, func(h *engine.Host) error {
 		if h.Facts.MemberRuns() {
 			return nil
@@ -55,30 +67,30 @@ func (s *State) StartStopped(ctx context.Context) error {
 // are those of any member beside which a static pod or a kube-apiserver does not return.
 // Members that are not ready cannot be disturbed and have everything already: they are restarted
 // first.
-func (s *State) Roll(ctx context.Context) error {
-	if err := s.roller().announceMoved(ctx); err != nil {
+func (s *Roller) Roll(ctx context.Context) error {
+	if err := s.announceMoved(ctx); err != nil {
 		return err
 	}
-	if err := s.roller().restartUnhealthy(ctx); err != nil {
+	if err := s.restartUnhealthy(ctx); err != nil {
 		return err
 	}
 	due := s.Only(func(h *engine.Host) bool { return h.Role == engine.Rolls })
-	if len(due) == 0 || s.roller().joinsFirst(due) {
+	if len(due) == 0 || s.joinsFirst(due) {
 		return nil
 	}
-	c, err := s.Members.NewClients()
+	c, err := s.members.NewClients()
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	if err := s.Members.SaveFirst(ctx); err != nil {
+	if err := s.members.SaveFirst(ctx); err != nil {
 		return err
 	}
 	for i, h := range c.LeaderLast(ctx, due) {
-		if err := s.roller().beforeRestart(ctx, h); err != nil {
+		if err := s.kubernetes.beforeRestart(ctx, h); err != nil {
 			return err
 		}
-		if err := s.roller().roll(ctx, c, h, place{first: i == 0, last: i == len(due)-1}); err != nil {
+		if err := s.roll(ctx, c, h, place{first: i == 0, last: i == len(due)-1}); err != nil {
 			if i > 0 && !errors.As(err, new(*RolledBackError)) {
 				err = &StoppedError{error: err, Done: i, Left: len(due) - i}
 			}
@@ -91,7 +103,7 @@ func (s *State) Roll(ctx context.Context) error {
 
 // joinsFirst reports whether the restarts wait for a third member: each restart of one of two voters
 // stops the cluster. A new member cannot join members that distrust it, or have other addresses or programs.
-func (s roller) joinsFirst(due []*engine.Host) bool {
+func (s *Roller) joinsFirst(due []*engine.Host) bool {
 	const fragile = 2
 	staying := s.Only(func(h *engine.Host) bool { return !h.Role.New() })
 	return len(staying) == fragile && len(s.Hosts) > fragile && !slices.ContainsFunc(due, func(h *engine.Host) bool {
@@ -104,12 +116,12 @@ func (s roller) joinsFirst(due []*engine.Host) bool {
 
 // restartUnhealthy restarts members that were not healthy and have everything installed: those
 // that have recovered meanwhile one at a time, the others together.
-func (s roller) restartUnhealthy(ctx context.Context) error {
+func (s *Roller) restartUnhealthy(ctx context.Context) error {
 	due := s.Only(func(h *engine.Host) bool { return h.Facts.RestartPending && h.Role == engine.Stays })
 	if len(due) == 0 {
 		return nil
 	}
-	c, err := s.Members.NewClients()
+	c, err := s.members.NewClients()
 	if err != nil {
 		return err
 	}
@@ -124,22 +136,22 @@ func (s roller) restartUnhealthy(ctx context.Context) error {
 			unhealthy = append(unhealthy, h)
 		}
 	}
-	if err := s.Members.RestartTogether(ctx, unhealthy); err != nil {
+	if err := s.members.RestartTogether(ctx, unhealthy); err != nil {
 		return err
 	}
 	if len(healthy) > 0 {
 		if err := s.checkPruned(c.AskAll(ctx).Members); err != nil {
 			return err
 		}
-		if err := s.Members.SaveFirst(ctx); err != nil {
+		if err := s.members.SaveFirst(ctx); err != nil {
 			return err
 		}
 	}
 	for _, h := range healthy {
-		if err := s.beforeRestart(ctx, h); err != nil {
+		if err := s.kubernetes.beforeRestart(ctx, h); err != nil {
 			return err
 		}
-		if err := s.ControlPlane().Turn(ctx, h, func() error { return c.Restart(ctx, h) }); err != nil {
+		if err := s.kubernetes.ControlPlane().Turn(ctx, h, func() error { return c.Restart(ctx, h) }); err != nil {
 			return err
 		}
 	}
@@ -165,22 +177,13 @@ func (e *StoppedError) Hint() string {
 // Stopped returns an error for a member after which others were to be changed.
 func Stopped(err error, done, left int) error { return &StoppedError{err, done, left} }
 
-func (s roller) installAll(ctx context.Context, h *engine.Host) error {
-	for _, do := range []func(context.Context, *engine.Host) error{s.Programs.Install, s.InstallFiles, install.Unit} {
-		if err := do(ctx, h); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // place is that of a member among those that are restarted.
 type place struct{ first, last bool }
 
 // workingOn notes what must work after the restart of a member. A kube-apiserver that needs another address or CA
 // cannot work before a later step.
-func (s roller) workingOn(ctx context.Context, h *engine.Host) kube.Working {
-	w := s.ControlPlane().WorkingOn(ctx, h)
+func (s *Roller) workingOn(ctx context.Context, h *engine.Host) kube.Working {
+	w := s.kubernetes.ControlPlane().WorkingOn(ctx, h)
 	changesCA := slices.ContainsFunc(h.Planned, func(c plan.Change) bool { return path.Base(c.Name) == "ca.crt" })
 	if changesCA || h.Serving.ClientURL != h.Want.Member.ClientURL {
 		return w.OnlyAdmitted()
@@ -188,7 +191,7 @@ func (s roller) workingOn(ctx context.Context, h *engine.Host) kube.Working {
 	return w
 }
 
-func (s roller) roll(ctx context.Context, c *membership.Clients, h *engine.Host, at place) error {
+func (s *Roller) roll(ctx context.Context, c *membership.Clients, h *engine.Host, at place) error {
 	working := s.workingOn(ctx, h)
 	now, err := c.PrepareStop(ctx, h)
 	if err != nil {
@@ -219,12 +222,49 @@ func (s roller) roll(ctx context.Context, c *membership.Clients, h *engine.Host,
 }
 
 // restartChanged installs the changes of a host. served reports that its member has been ready with them.
-func (s roller) restartChanged(ctx context.Context, h *engine.Host, working kube.Working) (served bool, err error) {
+func (s *Roller) restartChanged(ctx context.Context, h *engine.Host, working kube.Working) (served bool, err error) {
 	h.Take(plan.RestartMember)
-	for _, do := range []func(context.Context, *engine.Host) error{s.installAll, service.Restart, s.Members.Ready.Await} {
+	for _, do := range []func(context.Context, *engine.Host) error{s.installer.installAll, service.Restart, s.members.Ready.Await} {
 		if err := do(ctx, h); err != nil {
 			return false, working.Explain(ctx, err)
 		}
 	}
 	return true, working.Await(ctx)
+}
+
+// announceMoved changes the peer URLs of members that do not serve at their old addresses. They
+// cannot become ready at the new ones until the leader connects to them there.
+func (s *Roller) announceMoved(ctx context.Context) error {
+	moved := s.Only(func(h *engine.Host) bool {
+		l, listed := s.observer.Roster.Members.Find(h.Want.Member)
+		return h.Role == engine.Stays && listed && !slices.Contains(l.PeerURLs, h.Want.Member.PeerURL)
+	})
+	if len(moved) == 0 {
+		return nil
+	}
+	c, err := s.members.NewClients()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	now := c.AskAll(ctx)
+	for _, h := range moved {
+		if now.Leader == 0 || now.Views[h.Name].Leader != 0 {
+			continue
+		}
+		if err := c.Announce(ctx, h, now); err != nil {
+			return engine.OnHost(h.Name, err)
+		}
+	}
+	return nil
+}
+
+// checkPruned asks for a new plan if a dead member is to be removed that the plan did not know.
+// It counts towards the quorum, and can block every restart.
+func (s *Roller) checkPruned(members planning.Members) error {
+	dead, _ := members.Prune(s.members.Wanted()) // the new plan checks the quorum
+	if dead == nil {
+		return nil
+	}
+	return s.approval.allow(*dead)
 }

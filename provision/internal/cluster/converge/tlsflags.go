@@ -16,11 +16,11 @@ import (
 )
 
 // checkTLSFlags refuses server.flags with which the members could not use the certificates of the cluster.
-func (s surveyor) checkTLSFlags() error {
+func (s *Servers) checkTLSFlags() error {
 	found := &preflight.Error{}
 	for _, h := range s.Hosts {
-		limits := limitsOf(h.Server.Flags, s.etcds[h.Name])
-		conflicts, err := s.Bundle.Conflicts(s.certificateSpec(), h.Name, limits)
+		limits := limitsOf(h.Server.Flags, s.desired.etcds[h.Name])
+		conflicts, err := s.desired.Bundle.Conflicts(s.desired.certificateSpec(), h.Name, limits)
 		if err != nil {
 			return engine.Local(err)
 		}
@@ -33,7 +33,8 @@ func (s surveyor) checkTLSFlags() error {
 		}
 		// TLS 1.3 has suites of its own, so the cluster works.
 		older := pki.Limits{CipherSuites: limits.CipherSuites, MaxVersion: tls.VersionTLS12}
-		if conflicts, _ := s.Bundle.Conflicts(s.certificateSpec(), h.Name, older); len(conflicts) > 0 { // the first call had no error
+		conflicts, _ = s.desired.Bundle.Conflicts(s.desired.certificateSpec(), h.Name, older) // the first call had no error
+		if len(conflicts) > 0 {
 			flag, fix := flagOfLimit(pki.LimitCipherSuites, s.Hosts)
 			h.Warn(fmt.Sprintf("with %s under server.flags, only clients with TLS 1.3 can connect: %s; %s", flag, conflicts[0].Reason, fix))
 		}
@@ -77,7 +78,7 @@ func flagOfLimit(limit pki.Limit, hosts []*engine.Host) (flag, fix string) {
 }
 
 // checkRevocationLists refuses a list that a host lacks, because its member would not start. muster installs none.
-func (s surveyor) checkRevocationLists(ctx context.Context) error {
+func (s *Servers) checkRevocationLists(ctx context.Context) error {
 	found := &preflight.Error{}
 	for _, h := range s.Hosts {
 		for _, flag := range []string{"client-crl-file", "peer-crl-file"} {

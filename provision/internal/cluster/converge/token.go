@@ -14,23 +14,23 @@ import (
 
 // ChooseToken gives a new cluster a random token, and so an ID of its own. It follows the approval, so no plan depends on it.
 // A first apply needs all hosts, so a repeated one finds the token if any unit has it.
-func (s *State) ChooseToken() error {
-	founding, begun := s.surveyor().founding()
+func (s *Surveyor) ChooseToken() error {
+	founding, begun := s.founding()
 	if begun || founding.TokenSuffix != "" || s.Cluster.SetsToken() {
 		return nil
 	}
 	founding.TokenSuffix = report.NewTokenSuffix()
 	for _, h := range s.Hosts {
-		s.bootstraps[h.Name] = founding
+		s.desired.bootstraps[h.Name] = founding
 	}
-	return s.UpdateWant()
+	return s.desired.Update()
 }
 
 // checkTokenSupport drops the suffix of the token if the hosts get the musterd of the release before, as in a rollback.
-func (s surveyor) checkTokenSupport(ctx context.Context) error {
+func (s *Servers) checkTokenSupport(ctx context.Context) error {
 	var servers []*remote.Payload
 	for _, h := range s.Hosts {
-		server, err := s.Programs.Find(ctx, install.ServerProgram, h.Server.Binary, h.Facts.Architecture())
+		server, err := s.programs.Find(ctx, install.ServerProgram, h.Server.Binary, h.Facts.Architecture())
 		if err != nil {
 			return engine.Local(err)
 		}
@@ -38,12 +38,12 @@ func (s surveyor) checkTokenSupport(ctx context.Context) error {
 			servers = append(servers, server)
 		}
 	}
-	s.noTokenSuffix = slices.ContainsFunc(servers, func(server *remote.Payload) bool {
+	s.desired.noTokenSuffix = slices.ContainsFunc(servers, func(server *remote.Payload) bool {
 		release, _ := semver.NewVersion(report.ReleaseOfProgram(server.Content())) // nil for etcd
 		return release != nil && release.LessThan(semver.Version{Minor: 12})
 	})
-	if !s.noTokenSuffix {
+	if !s.desired.noTokenSuffix {
 		return nil
 	}
-	return s.UpdateWant()
+	return s.desired.Update()
 }

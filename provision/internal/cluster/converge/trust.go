@@ -18,7 +18,7 @@ import (
 )
 
 // InstalledCAs returns the CAs that some host trusts, in PEM.
-func (s *State) InstalledCAs() (bundle []byte) {
+func (s *Certificates) InstalledCAs() (bundle []byte) {
 	file := path.Join(desired.PKIDir(s.Cluster), "ca.crt")
 	for _, h := range s.Hosts {
 		if text := h.Facts.Files[file].Text; text != "" {
@@ -30,8 +30,8 @@ func (s *State) InstalledCAs() (bundle []byte) {
 
 // WarnOfTrust names the CAs that an operation without a plan adds to those of the hosts, or removes.
 // The expected ones, in PEM, are left out.
-func (s *State) WarnOfTrust(expected ...[]byte) {
-	installed, wanted := s.InstalledCAs(), s.PKI.Trusted()
+func (s *Certificates) WarnOfTrust(expected ...[]byte) {
+	installed, wanted := s.InstalledCAs(), s.pki.Trusted()
 	if installed == nil || wanted == nil {
 		return
 	}
@@ -44,14 +44,14 @@ func (s *State) WarnOfTrust(expected ...[]byte) {
 }
 
 // PermitTrust is for an operation on certificates, which shows no plan. It leaves the expected CAs out.
-func (s *State) PermitTrust(ctx context.Context, expected ...[]byte) error {
-	return s.Permit(ctx, s.judgeTrust(expected...)...)
+func (s *Certificates) PermitTrust(ctx context.Context, expected ...[]byte) error {
+	return s.risks.Permit(ctx, s.judgeTrust(expected...)...)
 }
 
 // judgeTrust returns a risk for each CA that the members would stop trusting. It leaves out those that a rotation has dropped or
 // never used, and those that have expired.
-func (s *State) judgeTrust(expected ...[]byte) (risks []error) {
-	wanted := s.PKI.Trusted()
+func (s *Certificates) judgeTrust(expected ...[]byte) (risks []error) {
+	wanted := s.pki.Trusted()
 	if wanted == nil {
 		return nil
 	}
@@ -63,7 +63,7 @@ func (s *State) judgeTrust(expected ...[]byte) (risks []error) {
 			}
 		}
 	}
-	expected = append(expected, wanted, pki.FormerCAs(s.Cluster.PKI.Dir), preflight.AbandonedCAs(s.Run, s.PKI))
+	expected = append(expected, wanted, pki.FormerCAs(s.Cluster.PKI.Dir), preflight.AbandonedCAs(s.Run, s.pki))
 	for _, ca := range pki.NameCAs(installed, expected...) {
 		risks = append(risks, Risk(diagnosis.CARemoved, "ca.crt no longer has the CA "+ca+", whose certificates lose access"))
 	}
@@ -72,14 +72,14 @@ func (s *State) judgeTrust(expected ...[]byte) (risks []error) {
 
 // acceptsNewPeers reports whether a member with its installed files and the new members trust each other. They do
 // in every phase of a replacement of the CA.
-func (s roller) acceptsNewPeers(h *engine.Host) bool {
+func (s *Roller) acceptsNewPeers(h *engine.Host) bool {
 	installed := func(name string) []byte {
 		return []byte(h.Facts.Files[path.Join(desired.PKIDir(s.Cluster), name)].Text)
 	}
 	isRefused := func(peer *engine.Host) bool {
-		return peer.Role.New() && !isSignedBy(s.Bundle.Hosts[peer.Name].Peer.Cert, installed("ca.crt"))
+		return peer.Role.New() && !isSignedBy(s.desired.Bundle.Hosts[peer.Name].Peer.Cert, installed("ca.crt"))
 	}
-	return isSignedBy(installed("peer.crt"), s.Bundle.CA) && !slices.ContainsFunc(s.Hosts, isRefused)
+	return isSignedBy(installed("peer.crt"), s.desired.Bundle.CA) && !slices.ContainsFunc(s.Hosts, isRefused)
 }
 
 func isSignedBy(chain, cas []byte) bool {

@@ -18,19 +18,35 @@ import (
 	"muster/provision/internal/etcd/etcdbinary"
 	"muster/provision/internal/etcd/etcdconfig"
 	"muster/provision/internal/step/install"
+	"muster/provision/internal/step/membership"
 	"muster/provision/inventory/calendar"
 	"muster/provision/plan"
 	"muster/templates"
 )
 
+// Migration finds out whether the server of the inventory can use the data of the hosts.
+type Migration struct {
+	*engine.Run
+	programs install.Programs
+	members  *membership.Cluster
+	copy     *Copy
+	risks    *Risks
+	desired  *Desired
+	observer *Observer
+	servers  *Servers
+
+	// ServerChange is set if the server of the inventory cannot use the data of the hosts.
+	ServerChange *diagnosis.ServerChange
+}
+
 const setBack = "to keep the present server, set server.binary back, or get the current inventory"
 
 // checkUpgrades finds a server that cannot use the data of the installed one. apply changes it only on a whole cluster.
-func (s surveyor) checkUpgrades(ctx context.Context) error {
+func (s *Migration) checkUpgrades(ctx context.Context) error {
 	if err := s.FindServerChange(ctx); err != nil || s.ServerChange == nil {
 		return err
 	}
-	moves, err := s.Roster.Members.Moves(s.Members.Wanted())
+	moves, err := s.observer.Roster.Members.Moves(s.members.Wanted())
 	if err != nil {
 		return err
 	}
@@ -40,9 +56,9 @@ func (s surveyor) checkUpgrades(ctx context.Context) error {
 		obstacle = "a member is replaced"
 	case len(s.Absent) > 0:
 		obstacle = "a host is left out: " + strings.Join(engine.Names(s.Absent), ", ")
-	case len(s.Only(hasBegun)) < len(s.Hosts), len(s.Roster.Members) > 0 && len(moves) > 0:
+	case len(s.Only(hasBegun)) < len(s.Hosts), len(s.observer.Roster.Members) > 0 && len(moves) > 0:
 		obstacle = "members join, leave or get new addresses"
-	case len(s.Only(s.planner().moves)) > 0:
+	case len(s.Only(s.desired.moves)) > 0:
 		obstacle = "the data moves to another directory"
 	default:
 		return nil
@@ -52,11 +68,11 @@ func (s surveyor) checkUpgrades(ctx context.Context) error {
 }
 
 // FindServerChange sets ServerChange. The programs must have been found.
-func (s *State) FindServerChange(ctx context.Context) error {
+func (s *Migration) FindServerChange(ctx context.Context) error {
 	s.ServerChange = nil
 	changes := make([]*diagnosis.ServerChange, len(s.Hosts))
 	err := s.On(s.Only(hasBegun), func(h *engine.Host) (err error) {
-		changes[slices.Index(s.Hosts, h)], err = s.surveyor().changeOf(ctx, h)
+		changes[slices.Index(s.Hosts, h)], err = s.changeOf(ctx, h)
 		return err
 	})
 	change := cmp.Or(changes...)
@@ -64,42 +80,42 @@ func (s *State) FindServerChange(ctx context.Context) error {
 		return err
 	}
 	for _, h := range s.Hosts {
-		if (s.etcds[h.Name] == nil) != (s.etcds[s.Hosts[0].Name] == nil) {
+		if (s.desired.etcds[h.Name] == nil) != (s.desired.etcds[s.Hosts[0].Name] == nil) {
 			cause := errors.New("the inventory has etcd on some hosts and musterd on others, which cannot form one cluster")
 			return engine.Local(hint.Add(cause, "give all hosts the same server.binary"))
 		}
 	}
-	change.Cost, change.RestartsKubernetes = s.surveyor().costOfTotalLoss(), len(s.Cluster.Callers()) > 0 && !s.Copy.Is
+	change.Cost, change.RestartsKubernetes = s.costOfTotalLoss(), len(s.Cluster.Callers()) > 0 && !s.copy.Is
 	s.ServerChange = change
 	return nil
 }
 
 // ForeseeServerChange is Foresee for ServerChange, if there is one.
-func (s *State) ForeseeServerChange() error { return s.Foresee(s.judgeServerChange()...) }
+func (s *Migration) ForeseeServerChange() error { return s.risks.Foresee(s.judgeServerChange()...) }
 
 // PermitServerChange asks about ServerChange alone, for a plan. That only lists its other harms.
-func (s *State) PermitServerChange(ctx context.Context) error {
+func (s *Migration) PermitServerChange(ctx context.Context) error {
 	change, _ := errors.AsType[*diagnosis.Refusal](s.judgeServerChange()[0])
-	if err := s.accept(ctx, change); err != nil {
+	if err := s.risks.accept(ctx, change); err != nil {
 		return engine.Local(err)
 	}
 	return nil
 }
 
-func (s *State) judgeServerChange() (judged []error) {
+func (s *Migration) judgeServerChange() (judged []error) {
 	if s.ServerChange == nil {
 		return nil
 	}
 	for _, action := range []diagnosis.Action{diagnosis.ChangeServer, diagnosis.DropV2} {
-		judged = append(judged, diagnosis.Allow(diagnosis.Operation{Action: action, Server: *s.ServerChange}, s.observation()))
+		judged = append(judged, diagnosis.Allow(diagnosis.Operation{Action: action, Server: *s.ServerChange}, s.observer.observation()))
 	}
 	return judged
 }
 
 // changeOf returns nil if the server of the inventory can use the data of a host.
-func (s surveyor) changeOf(ctx context.Context, h *engine.Host) (*diagnosis.ServerChange, error) {
-	next := s.etcds[h.Name]
-	program, err := s.Programs.Find(ctx, install.ServerProgram, h.Server.Binary, h.Facts.Architecture())
+func (s *Migration) changeOf(ctx context.Context, h *engine.Host) (*diagnosis.ServerChange, error) {
+	next := s.desired.etcds[h.Name]
+	program, err := s.programs.Find(ctx, install.ServerProgram, h.Server.Binary, h.Facts.Architecture())
 	if err != nil {
 		return nil, engine.Local(err)
 	}
@@ -108,11 +124,11 @@ func (s surveyor) changeOf(ctx context.Context, h *engine.Host) (*diagnosis.Serv
 		if next == nil {
 			return nil, nil
 		}
-		release := cmp.Or(s.Readings.Of(h.Name).Metrics.OrZero().Release, h.Facts.Record.Release)
+		release := cmp.Or(s.observer.Readings.Of(h.Name).Metrics.OrZero().Release, h.Facts.Record.Release)
 		change.From, change.To = strings.TrimSpace("musterd "+release), "etcd "+next.String()
 		return change, nil
 	}
-	if s.hasServer(h, program) {
+	if s.servers.hasServer(h, program) {
 		return nil, nil
 	}
 	installed := s.installedEtcd(ctx, h)
@@ -143,9 +159,9 @@ func servesV2(h *engine.Host) bool {
 }
 
 // costOfTotalLoss says what the backup of the inventory lacks at most.
-func (s surveyor) costOfTotalLoss() string {
+func (s *Migration) costOfTotalLoss() string {
 	switch b := s.Cluster.Backup; {
-	case b == nil || b.To == "" || s.BackupBelongsToOriginal():
+	case b == nil || b.To == "" || s.copy.BackupBelongsToOriginal():
 		return "all writes since the last muster backup, because no backup is sent off the hosts"
 	case !s.Cluster.SendsSnapshots():
 		return "up to " + b.Every.Duration().String() + " of writes"
@@ -157,9 +173,9 @@ func (s surveyor) costOfTotalLoss() string {
 
 // agreedMinor returns the minor version of the cluster. It is lower than that of a member during an upgrade, and
 // after etcdctl downgrade enable. That member can go back then.
-func (s surveyor) agreedMinor(installed semver.Version) (minor int64) {
+func (s *Migration) agreedMinor(installed semver.Version) (minor int64) {
 	for _, h := range s.Hosts {
-		if v, err := semver.NewVersion(s.Readings.Of(h.Name).Metrics.OrZero().ClusterVersion + ".0"); err == nil {
+		if v, err := semver.NewVersion(s.observer.Readings.Of(h.Name).Metrics.OrZero().ClusterVersion + ".0"); err == nil {
 			minor = max(minor, v.Minor)
 		}
 	}
@@ -172,10 +188,10 @@ func (s surveyor) agreedMinor(installed semver.Version) (minor int64) {
 
 // installedEtcd returns the version of the etcd that has the data of the host, or nil if
 // that is unknown or another server. A program that does not run must not prevent its own repair.
-func (s surveyor) installedEtcd(ctx context.Context, h *engine.Host) *semver.Version {
+func (s *Migration) installedEtcd(ctx context.Context, h *engine.Host) *semver.Version {
 	text := ""
-	if seen := s.Readings.Of(h.Name); seen.Metrics.OrZero().Release == "" {
-		text = cmp.Or(s.Roster.Views[h.Name].Version, seen.Member.OrZero().View.Version)
+	if seen := s.observer.Readings.Of(h.Name); seen.Metrics.OrZero().Release == "" {
+		text = cmp.Or(s.observer.Roster.Views[h.Name].Version, seen.Member.OrZero().View.Version)
 	}
 	ask := AskVersion(h)
 	if h.Unit().IsPod() {
@@ -194,7 +210,7 @@ func (s surveyor) installedEtcd(ctx context.Context, h *engine.Host) *semver.Ver
 }
 
 // planServerChange takes the restarts out of the plan, because all members stop together.
-func (s planner) planServerChange(p *plan.Plan) {
+func (s *Migration) planServerChange(p *plan.Plan) {
 	p.Changes = slices.DeleteFunc(p.Changes, func(c plan.Change) bool {
 		return c.Task == plan.RestartMember || c.Task == plan.StartMember || (c.Action == plan.Note && c.Kind == plan.Member)
 	})
@@ -203,15 +219,6 @@ func (s planner) planServerChange(p *plan.Plan) {
 		"all members stop, and start again with all their data and a new cluster ID",
 	}})
 	for _, judged := range s.judgeServerChange() {
-		s.foresee(judged)
+		s.risks.foresee(judged)
 	}
-}
-
-// BeginAgain forgets the roles and the plan, before all members are created again.
-func (s *State) BeginAgain() error {
-	for _, h := range s.Hosts {
-		h.Role, h.Planned = engine.Stays, nil
-	}
-	s.Plan, s.interims, s.postponed = nil, nil, nil
-	return s.SetBootstraps(nil)
 }

@@ -14,7 +14,7 @@ import (
 
 // checkWayBack refuses hosts on which the programs that save the replaced state could not run. That happens
 // after the switch, when it is too late to refuse.
-func (s surveyor) checkWayBack(ctx context.Context, found *preflight.Error, data NewData) {
+func (s *Servers) checkWayBack(ctx context.Context, found *preflight.Error, data NewData) {
 	for _, h := range data.Hosts {
 		need := s.toolBytes(ctx, h)
 		if need == 0 || h.Facts.Data != actual.DataFilled && !data.Builds {
@@ -30,17 +30,17 @@ func (s surveyor) checkWayBack(ctx context.Context, found *preflight.Error, data
 }
 
 // toolBytes returns the size of the temporary programs that a host needs beside the installed ones.
-func (s surveyor) toolBytes(ctx context.Context, h *engine.Host) (bytes int64) {
+func (s *Servers) toolBytes(ctx context.Context, h *engine.Host) (bytes int64) {
 	var binaries []string
 	if (h.Unit().IsPod() || h.Server.Binary != "") && !s.Cluster.SendsSnapshots() { // the sender is a musterd
 		binaries = append(binaries, "")
 	}
-	if h.Unit().IsPod() && s.etcds[h.Name] != nil && h.Facts.MemberFile == "" {
+	if h.Unit().IsPod() && s.desired.etcds[h.Name] != nil && h.Facts.MemberFile == "" {
 		binaries = append(binaries, h.Server.Binary)
 	}
 	for _, binary := range binaries {
 		// Without a musterd on the workstation, a member sends the snapshot.
-		if program, err := s.Programs.Find(ctx, install.ServerProgram, binary, h.Facts.Architecture()); err == nil {
+		if program, err := s.programs.Find(ctx, install.ServerProgram, binary, h.Facts.Architecture()); err == nil {
 			bytes += program.Size()
 		}
 	}

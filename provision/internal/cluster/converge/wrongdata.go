@@ -13,8 +13,8 @@ import (
 
 // Isolate stops the members with wrong data that are to be replaced. Without them the cluster
 // accepts writes again.
-func (s *State) Isolate(ctx context.Context) error {
-	for _, h := range s.Only(func(h *engine.Host) bool { return h.Role == engine.Replaced && s.wrongData[h.Name] != 0 }) {
+func (s *Membership) Isolate(ctx context.Context) error {
+	for _, h := range s.Only(func(h *engine.Host) bool { return h.Role == engine.Replaced && s.surveyor.wrongData[h.Name] != 0 }) {
 		err := h.ChangeByScript(ctx, "stopped the member with wrong data", remote.Command{
 			Label: "stop " + h.Unit().Title(), Functions: supervisor.Functions(h.Want), Script: "unit_stop",
 		})
@@ -22,7 +22,7 @@ func (s *State) Isolate(ctx context.Context) error {
 			return engine.OnHost(h.Name, err)
 		}
 		h.MarkStopped()
-		if err := s.roller().disarm(ctx, h); err != nil {
+		if err := s.disarm(ctx, h); err != nil {
 			return err
 		}
 	}
@@ -30,17 +30,17 @@ func (s *State) Isolate(ctx context.Context) error {
 }
 
 // disarm ends the alarm about a member that was stopped.
-func (s roller) disarm(ctx context.Context, stopped *engine.Host) error {
-	c, err := s.Members.NewClients()
+func (s *Membership) disarm(ctx context.Context, stopped *engine.Host) error {
+	c, err := s.members.NewClients()
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	alarm := &clientv3.AlarmMember{MemberID: s.wrongData[stopped.Name], Alarm: etcdserverpb.AlarmType_CORRUPT}
+	alarm := &clientv3.AlarmMember{MemberID: s.surveyor.wrongData[stopped.Name], Alarm: etcdserverpb.AlarmType_CORRUPT}
 	return c.Until(ctx, "end the alarm about "+stopped.Name, func(ctx context.Context) error {
 		var err error
 		for _, h := range s.Hosts {
-			if h == stopped || s.wrongData[h.Name] != 0 {
+			if h == stopped || s.surveyor.wrongData[h.Name] != 0 {
 				continue
 			}
 			var client *clientv3.Client

@@ -52,7 +52,7 @@ func (a oldCluster) readAccess(ctx context.Context) (err error) {
 }
 
 func (a oldCluster) ownClient() pki.Pair {
-	if own := a.Bundle.HealthcheckClient; len(own.Cert) > 0 {
+	if own := a.Desired.Bundle.HealthcheckClient; len(own.Cert) > 0 {
 		return own
 	}
 	return a.access.temporary
@@ -81,7 +81,7 @@ func (a oldCluster) askOld() {
 
 // askNew directs later conversations to the new members.
 func (a oldCluster) askNew() {
-	a.Members.CA, a.Members.Client, a.Members.RootPassword = a.Bundle.CA, a.ownClient(), ""
+	a.Members.CA, a.Members.Client, a.Members.RootPassword = a.Desired.Bundle.CA, a.ownClient(), ""
 	if len(a.Members.CA) == 0 { // a configuration needs a root, also for members without TLS
 		a.Members.CA = a.Members.Client.Cert
 	}
@@ -139,5 +139,5 @@ func (a *Adoption) AddUser(ctx context.Context) error {
 
 // answering returns the hosts whose members had a leader in the survey.
 func (a oldCluster) answering() []*engine.Host {
-	return a.Only(func(h *engine.Host) bool { return a.Roster.Views[h.Name].Leader != 0 })
+	return a.Only(func(h *engine.Host) bool { return a.Observer.Roster.Views[h.Name].Leader != 0 })
 }

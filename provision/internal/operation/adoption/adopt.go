@@ -137,7 +137,7 @@ func (a *Adoption) Survey(ctx context.Context) error {
 	if err := a.examination().checkCA(bundle.CA); err != nil {
 		return err
 	}
-	a.Identify(bundle)
+	a.Desired.Identify(bundle)
 	if err := a.examination().findKey(ctx); err != nil {
 		return err
 	}
@@ -145,7 +145,7 @@ func (a *Adoption) Survey(ctx context.Context) error {
 		return err
 	}
 	a.oldCluster().askRunning()
-	if err := a.Ask(ctx, a.Hosts); err != nil {
+	if err := a.Observer.Ask(ctx, a.Hosts); err != nil {
 		return err
 	}
 	bootstraps := map[string]desired.Bootstrap{}
@@ -163,16 +163,16 @@ func (a *Adoption) Survey(ctx context.Context) error {
 		}
 		bootstraps[h.Name] = own
 	}
-	return a.SetBootstraps(bootstraps)
+	return a.Desired.SetBootstraps(bootstraps)
 }
 
 // MakeCertificates creates the missing certificates and determines what is to be installed.
 func (a *Adoption) MakeCertificates(ctx context.Context) error {
-	if err := a.State.MakeCertificates(ctx); err != nil {
+	if err := a.Certificates.Make(ctx); err != nil {
 		return err
 	}
 	a.oldCluster().askRunning()
-	if err := a.CompareAll(ctx); err != nil {
+	if err := a.Installer.CompareAll(ctx); err != nil {
 		return err
 	}
 	for _, h := range a.Hosts {
@@ -195,9 +195,9 @@ func (a oldCluster) adoption(h *engine.Host) actual.Adoption {
 	}
 	own := oldOf(a.olds[h.Name])
 	own.InPlace = a.inPlace(h)
-	own.Version = a.Roster.Views[h.Name].Version
-	for _, l := range a.Roster.Members { // the flag counts only at the first start
-		if a.isMember(h, l) && len(a.Roster.Members) > 1 && !slices.Contains(l.PeerURLs, own.PeerURL) {
+	own.Version = a.Observer.Roster.Views[h.Name].Version
+	for _, l := range a.Observer.Roster.Members { // the flag counts only at the first start
+		if a.isMember(h, l) && len(a.Observer.Roster.Members) > 1 && !slices.Contains(l.PeerURLs, own.PeerURL) {
 			own.PeerURL = l.PeerURLs[0]
 		}
 	}
@@ -216,7 +216,8 @@ func (a oldCluster) isMember(h *engine.Host, l planning.Listed) bool {
 		return true
 	}
 	old := a.olds[h.Name]
-	return !a.inPlace(h) && (a.Roster.Views[h.Name].MemberID == l.ID || slices.Contains(l.PeerURLs, h.Facts.Adoption.PeerURL) || old != nil && slices.Contains(l.PeerURLs, old.PeerURL()))
+	return !a.inPlace(h) && (a.Observer.Roster.Views[h.Name].MemberID == l.ID || slices.Contains(l.PeerURLs, h.Facts.Adoption.PeerURL) ||
+		old != nil && slices.Contains(l.PeerURLs, old.PeerURL()))
 }
 
 // The parts of Adoption behind its exported methods.

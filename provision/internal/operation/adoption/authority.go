@@ -121,7 +121,7 @@ func (a *Adoption) ImportCA(ctx context.Context) error {
 	if there || a.Cluster.PKI.External {
 		return nil
 	}
-	if err := a.Share(ctx); err != nil || a.examination().whyNewCA() != "" {
+	if err := a.Certificates.Share(ctx); err != nil || a.examination().whyNewCA() != "" {
 		return err
 	}
 	made, err := a.PKI.Import(ctx, a.examination().oldCA(), a.CAKey)

@@ -39,7 +39,7 @@ func (a *Adoption) Preflight(ctx context.Context) error {
 	if err := kube.CheckRequests(ctx, a.Run); err != nil {
 		return err
 	}
-	return a.FindPrograms(ctx)
+	return a.Servers.FindPrograms(ctx)
 }
 
 // Examine refuses to begin when the members cannot be taken over. It only reads.
@@ -74,10 +74,10 @@ func (a *Adoption) Examine(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := a.Refuse(problems); err != nil || a.oldCluster().begun() {
+	if err := a.Checks.Refuse(problems); err != nil || a.oldCluster().begun() {
 		return err
 	}
-	return a.CheckQuota(ctx, a.examination().newData())
+	return a.Servers.CheckQuota(ctx, a.examination().newData())
 }
 
 // checkHost makes checks on hosts that have an etcd, or a record of one.
@@ -112,7 +112,7 @@ func (a examination) checkOldData(e *preflight.Exam) error {
 			_, _ = preflight.Mounted(e), preflight.OwnData(e)
 		}
 		if !e.Facts.Restoring.Moved && !e.Facts.Adoption.Done {
-			datasource.CheckRoom(e, "moving the data", restore.Room(a.Roster.Views[e.Name].DBSize))
+			datasource.CheckRoom(e, "moving the data", restore.Room(a.Observer.Roster.Views[e.Name].DBSize))
 		}
 		return nil
 	}
@@ -141,7 +141,7 @@ func (a examination) checkOldData(e *preflight.Exam) error {
 // checkIdentity examines whether the host's member is the one of the inventory and belongs to the
 // cluster.
 func (a examination) checkIdentity(e *preflight.Exam) error {
-	old, now, want := a.olds[e.Name], a.Roster, e.Want.Member
+	old, now, want := a.olds[e.Name], a.Observer.Roster, e.Want.Member
 	if old != nil && !e.Facts.Adoption.Done && !old.fits(e.Host, a.oldCluster().inPlace(e.Host)) {
 		e.Problem(fmt.Sprintf("etcd on this host uses %s and %s, but the inventory says %s and %s", old.ClientURL(), old.PeerURL(), want.ClientURL, want.PeerURL),
 			fmt.Sprintf("set %s and server: {clientPort: %d, peerPort: %d}", old.addressKeys(e.Host), old.ClientPort(), old.PeerPort()))
@@ -170,7 +170,7 @@ func (a examination) checkIdentity(e *preflight.Exam) error {
 
 // checkMembers examines the cluster as a whole.
 func (a examination) checkMembers(problems *preflight.Error) {
-	for _, l := range a.Roster.Members {
+	for _, l := range a.Observer.Roster.Members {
 		name := cmp.Or(l.Name, strings.Join(l.PeerURLs, ",")) // a member that has never started has no name
 		if !slices.ContainsFunc(a.Hosts, func(h *engine.Host) bool { return a.oldCluster().isMember(h, l) }) {
 			problems.Add(name, fmt.Sprintf("is a member of the cluster, at %s, but not in the inventory", strings.Join(l.PeerURLs, ",")),
@@ -201,7 +201,7 @@ func (a examination) removal(id uint64) string {
 func (a examination) checkHandover(ctx context.Context, problems *preflight.Error) error {
 	seen, err := a.readHandover(ctx)
 	a.rights = seen.Rights
-	alive, members := len(a.oldCluster().answering()), max(len(a.Roster.Members), len(a.Hosts))
+	alive, members := len(a.oldCluster().answering()), max(len(a.Observer.Roster.Members), len(a.Hosts))
 	if alive <= members/2 && !seen.Denied && !seen.WrongPassword {
 		problems.Add(a.Cluster.Name, fmt.Sprintf("only %d of %d members answer and have a leader, which is not a majority, so the cluster cannot be taken over", alive, members), "start etcd on the other hosts first")
 	} else if refusal := seen.Refusal(); refusal != nil {

@@ -41,7 +41,8 @@ func TestIdentityOfAdopted(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			roster := membership.Roster{ClusterID: 1, Views: map[string]etcdclient.View{"a": c.view},
 				Members: planning.Members{{ID: 5, Name: "a", PeerURLs: []string{want.PeerURL}}}}
-			a := &Adoption{State: &converge.State{Run: &engine.Run{Cluster: &inventory.Cluster{}}, Roster: roster}}
+			run := &engine.Run{Cluster: &inventory.Cluster{}}
+			a := &Adoption{State: &converge.State{Run: run, Observer: &converge.Observer{Run: run, Roster: roster}}}
 			h := &engine.Host{Host: inventory.Host{Name: "a"}, Want: desired.Host{Member: want}}
 			failed, err := preflight.Examiner{Run: a.Run}.Examine([]*engine.Host{h}, a.examination().checkIdentity)
 			if err != nil {

@@ -62,7 +62,7 @@ func (a transfer) takeOver(ctx context.Context, c *membership.Clients, h *engine
 	if err := writeAdoption(ctx, h, adoption, "recorded how to start the old etcd in "+h.Want.Paths.Adoption); err != nil {
 		return err
 	}
-	working := a.ControlPlane().WorkingOn(ctx, h)
+	working := a.Kubernetes.ControlPlane().WorkingOn(ctx, h)
 	if a.examination().whyNewCA() != "" {
 		working = working.OnlyAdmitted()
 	}

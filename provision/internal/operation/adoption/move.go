@@ -43,7 +43,7 @@ func (a *Adoption) Resume(ctx context.Context) error {
 		return nil
 	}
 	if !slices.ContainsFunc(a.Hosts, func(h *engine.Host) bool { return h.Facts.Restoring.Moved }) {
-		for _, v := range a.Roster.Views {
+		for _, v := range a.Observer.Roster.Views {
 			if !isSealed(v.Errors) {
 				return a.transfer().forget(ctx)
 			}
@@ -213,7 +213,7 @@ func (a *Adoption) proved() bool { return a.earlier.Is(phase.Adoption, phase.Swi
 // written reports whether a new member accepts writes before that point was recorded: a person can disarm the alarm.
 func (a *Adoption) written() bool {
 	return a.earlier.Blocks() && slices.ContainsFunc(a.Hosts, func(h *engine.Host) bool {
-		view := a.Roster.Views[h.Name]
+		view := a.Observer.Roster.Views[h.Name]
 		writable := view.Leader != 0 && !isSealed(view.Errors)
 		return h.Facts.Restoring.Moved && runsNew(h) && (writable || view.Revision > h.Facts.Adoption.Revision)
 	})

@@ -80,7 +80,7 @@ func (a *Adoption) ConfirmReturn(ask func(context.Context, Takeover) (bool, erro
 		}
 		t := a.Describe()
 		t.Returns, t.Warnings, t.Dropped, t.NewCA = true, nil, nil, false
-		if old := a.oldCluster().adoption(a.Hosts[0]); old.ClientURL != "" && !sharesCA(a.access.ca, a.Bundle.CA) {
+		if old := a.oldCluster().adoption(a.Hosts[0]); old.ClientURL != "" && !sharesCA(a.access.ca, a.Desired.Bundle.CA) {
 			t.Warnings = []string{"each client needs its URL and its certificates from before the adoption again"}
 		}
 		ok, err := ask(ctx, t)
@@ -110,7 +110,7 @@ func (a *Adoption) Describe() Takeover {
 		for _, loss := range a.examination().losses(h) {
 			t.Warnings = append(t.Warnings, h.Name+": "+loss)
 		}
-		v := a.Roster.Views[h.Name]
+		v := a.Observer.Roster.Views[h.Name]
 		t.Bytes = max(t.Bytes, v.DBSize)
 		adoption := a.oldCluster().adoption(h)
 		source := adoption.Unit
@@ -134,7 +134,7 @@ func (a *Adoption) CheckProgram(ctx context.Context, h *engine.Host) error {
 	if err != nil {
 		return err
 	}
-	v, known := a.Roster.Views[h.Name]
+	v, known := a.Observer.Roster.Views[h.Name]
 	_, text, isEtcd := strings.Cut(result.Stdout, "etcd Version: ")
 	if !isEtcd || !known || !a.oldCluster().inPlace(h) {
 		return nil

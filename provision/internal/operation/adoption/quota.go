@@ -15,7 +15,7 @@ import (
 // newData describes what the new members will count for their quota.
 func (a examination) newData() converge.NewData {
 	data := converge.NewData{Hosts: a.Hosts, Serves: true}
-	for _, view := range a.Roster.Views {
+	for _, view := range a.Observer.Roster.Views {
 		data.Size = max(data.Size, view.DBSize)
 	}
 	if a.Hosts[0].Server.Binary == "" {

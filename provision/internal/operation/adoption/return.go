@@ -68,7 +68,7 @@ func (a transfer) returnAll(ctx context.Context) error {
 		engine.Once("unseal", func(ctx context.Context) error { return a.unseal(ctx, c, "old") }),
 		engine.EachHost("forget", remembers(a.leaveToKubeadm)),
 		engine.Once("remember", func(context.Context) error {
-			a.State.Note((*workstation.Ledger).Delete)
+			a.Ledger.Update((*workstation.Ledger).Delete)
 			return nil
 		}),
 	)

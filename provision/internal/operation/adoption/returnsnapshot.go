@@ -81,7 +81,7 @@ func (a transfer) returning(ctx context.Context) error {
 	var sum string
 	var returned, writable bool
 	for _, h := range a.Hosts {
-		old, view := h.Facts.Adoption, a.Roster.Views[h.Name]
+		old, view := h.Facts.Adoption, a.Observer.Roster.Views[h.Name]
 		if old.Returned || sum == "" {
 			sum = old.Returning
 		}

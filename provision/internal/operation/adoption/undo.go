@@ -28,7 +28,7 @@ func (a *Adoption) Guarded(steps ...engine.Step) func(context.Context) error {
 		a.Members.Ready.Blocked = true
 		if a.proved() {
 			a.oldCluster().askNew()
-			return a.DoWithin(ctx, engine.Once("start", a.StartStopped), engine.Once("ready", a.Members.AwaitReady))
+			return a.DoWithin(ctx, engine.Once("start", a.Roller.StartStopped), engine.Once("ready", a.Members.AwaitReady))
 		}
 		lasting, cancel := clock.Grace(ctx, a.Members.Ready.Timeout)
 		defer cancel()
@@ -129,7 +129,7 @@ func (a transfer) checkDone(ctx context.Context, done []*engine.Host) error {
 	const elsewhere = "keep operating the cluster with muster, or save it with muster backup and restore the snapshot with the old installer"
 	for _, h := range a.Hosts {
 		old, why := h.Facts.Adoption, ""
-		switch version := a.Roster.Views[h.Name].Version; {
+		switch version := a.Observer.Roster.Views[h.Name].Version; {
 		case len(done) > 0 && old == (actual.Adoption{}) && h.Facts.Record.ClusterID != "":
 			cause := fmt.Errorf("%s has joined after the adoption, so it has no old member to return to", h.Name)
 			return hint.Add(cause, fmt.Sprintf("run muster remove %s first, and remove the host from the inventory", h.Name))

@@ -125,12 +125,12 @@ func CheckCertificates(ctx context.Context, r *converge.State, in *pki.Inspectio
 
 // runningAPIServers adds what the delivered files do not show: a process can use other files, or earlier ones.
 func (c *CertificateCheck) runningAPIServers(ctx context.Context, r *converge.State, seen diagnosis.Evidence) {
-	r.FindCopy()
+	r.Copy.Find()
 	machines := kube.Machines(r.Run)
 	reached := slices.DeleteFunc(converge.APIServerHosts(r.Run), func(c collector.APIServerHost) bool {
 		return slices.ContainsFunc(machines, func(h *engine.Host) bool { return h.Name == c.Name && h.Remote == nil })
 	})
-	seen.Now, seen.APIServerHosts = time.Now(), collector.ReadAPIServers(ctx, r.ControlPlane().Owner, reached)
+	seen.Now, seen.APIServerHosts = time.Now(), collector.ReadAPIServers(ctx, r.Kubernetes.ControlPlane().Owner, reached)
 	c.Findings = append(c.Findings, diagnosis.OfAPIServerCertificates(seen)...)
 }
 

@@ -30,12 +30,12 @@ const readLimit = 20 * time.Second
 
 // Examine checks the hosts that status has reached. Their facts must include the programs.
 func Examine(ctx context.Context, r *converge.State, status Status) (*Report, error) {
-	r.Findings = status.Findings
+	r.Observer.Findings = status.Findings
 	d := &doctor{run: r, status: status}
 	d.report.Findings, d.report.Warnings = diagnosis.ForDoctor(status.Evidence)
 	d.listHosts()
 	d.mixedVersions()
-	if _, wrong := r.Findings.Having(diagnosis.WrongData).Blocking(); wrong { // every further fix would be for the wrong hosts or data
+	if _, wrong := r.Observer.Findings.Having(diagnosis.WrongData).Blocking(); wrong { // every further fix would be for the wrong hosts or data
 		return &d.report, ctx.Err()
 	}
 	d.reachAPIServers(ctx)
@@ -56,7 +56,7 @@ func Examine(ctx context.Context, r *converge.State, status Status) (*Report, er
 	d.kubeadmConfiguration(ctx)
 	d.renewal()
 	d.report.Warnings = append(d.report.Warnings, unlessIgnored(r.Cluster, remoteBackup(r.Cluster))...)
-	if len(r.Findings.With(diagnosis.KubernetesKeysDiffer)) == 0 {
+	if len(r.Observer.Findings.With(diagnosis.KubernetesKeysDiffer)) == 0 {
 		d.report.Warnings = append(d.report.Warnings, unlessIgnored(r.Cluster, kubernetesKeys(r.Cluster))...)
 	}
 	d.judgeMeasurements()

@@ -18,7 +18,7 @@ const apply = "run muster apply to correct it"
 
 // examine looks at the facts of each host.
 func (d *doctor) examine(ctx context.Context) error {
-	found, err := d.run.ExamineSetup(d.run.Only(func(h *engine.Host) bool { return h.Remote != nil }))
+	found, err := d.run.Checks.ExamineSetup(d.run.Only(func(h *engine.Host) bool { return h.Remote != nil }))
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (d *doctor) programs(ctx context.Context, h *engine.Host) {
 	if r := h.Facts.Restrictions; !r.Programs.ReadOnly && !r.Programs.NoExec && !r.Fapolicyd.Enforces {
 		return
 	}
-	found, err := d.run.ExaminePrograms(ctx, []*engine.Host{h})
+	found, err := d.run.Servers.ExaminePrograms(ctx, []*engine.Host{h})
 	if err != nil {
 		d.findError(diagnosis.NotChecked, h.Name, "cannot check whether the binaries can run: ", err)
 		return

@@ -18,7 +18,7 @@ import (
 func (r *Recovery) Choose(ask func(Choice) (bool, error)) func(context.Context) error {
 	return func(ctx context.Context) error {
 		if r.seen == nil {
-			r.seen = r.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, Tools: &r.tools})
+			r.seen = r.Observer.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, Tools: &r.tools})
 		}
 		find, inMemory, err := r.decide()
 		if r.quorum != nil && (find == nil || !slices.ContainsFunc(find.Copies, find.isOther)) {
@@ -49,7 +49,7 @@ func (r *Recovery) Choose(ask func(Choice) (bool, error)) func(context.Context) 
 		if !ok {
 			return engine.ErrDeclined
 		}
-		return r.Permit(ctx)
+		return r.Risks.Permit(ctx)
 	}
 }
 
@@ -61,14 +61,14 @@ func (r *Recovery) announce() error {
 	decision := diagnosis.Rebuild(r.seen.Evidence, diagnosis.Request{From: r.From})
 	if !r.byHand() {
 		back := diagnosis.Operation{Action: diagnosis.GoBack, Snapshot: diagnosis.Restored{At: decision.Source.Holds, Decision: &decision}}
-		if err := r.Foresee(diagnosis.Allow(back, r.seen.Evidence)); err != nil {
+		if err := r.Risks.Foresee(diagnosis.Allow(back, r.seen.Evidence)); err != nil {
 			return err
 		}
 	}
 	if r.mayTakeWrites(r.chosen.Copies[0].Host) {
-		return r.Announce(diagnosis.WritesNotBlocked)
+		return r.Risks.Announce(diagnosis.WritesNotBlocked)
 	}
-	return r.Announce()
+	return r.Risks.Announce()
 }
 
 // findOf describes a decision. Unless the operator has named a host, it refuses to drop writes that

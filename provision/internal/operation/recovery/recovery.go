@@ -75,19 +75,19 @@ type Recovery struct {
 // RefuseQuorum reads the evidence, and refuses a cluster that still serves all of its writes. If a
 // host was named, Choose does it: that host may have a history which the others have lost.
 func (r *Recovery) RefuseQuorum(ctx context.Context) error {
-	r.seen = r.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, Compare: r.From != "", Tools: &r.tools})
-	r.Findings = r.seen.Findings
-	if err := r.CheckHosts(r.seen); err != nil {
+	r.seen = r.Observer.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, Compare: r.From != "", Tools: &r.tools})
+	r.Observer.Findings = r.seen.Findings
+	if err := r.Checks.CheckHosts(r.seen); err != nil {
 		return err
 	}
-	if f, found := r.Findings.With(diagnosis.RestoredByHand).First(); found {
+	if f, found := r.Observer.Findings.With(diagnosis.RestoredByHand).First(); found {
 		if r.byHand() {
 			return nil
 		}
 		return engine.Local(hint.Add(errors.New(f.Where+": "+f.What), f.Remedy))
 	}
-	_, rebuilds := r.Findings.Rebuild()
-	if r.From != "" && (rebuilds || len(r.Findings.With(diagnosis.DataDiffers)) > 0) {
+	_, rebuilds := r.Observer.Findings.Rebuild()
+	if r.From != "" && (rebuilds || len(r.Observer.Findings.With(diagnosis.DataDiffers)) > 0) {
 		return nil
 	}
 	if err := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Salvage}, r.seen.Evidence); err != nil {
@@ -112,7 +112,7 @@ func (r *Recovery) Inspect(ctx context.Context, h *engine.Host) error {
 	case data.Found != nil && data.Found.Problem != "":
 		h.Warn("the data cannot be used: " + data.Found.Problem)
 	case data.Found == nil && h.Facts.Data == actual.DataFilled: // a copy that was not read may be the best one
-		found, err := r.tools.Inspect(ctx, r.Sources(), h)
+		found, err := r.tools.Inspect(ctx, r.Observer.Sources(), h)
 		seen.Data = reading.Of(diagnosis.Data{Found: found}, err)
 		return err
 	}

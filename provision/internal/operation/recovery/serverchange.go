@@ -33,7 +33,7 @@ func HasAllWrites(found Choice) (bool, error) {
 // PrepareChange takes the place of RefuseQuorum in a change of the server. It does all that can come before the stop.
 func (r *Recovery) PrepareChange(ctx context.Context) error {
 	var size, inUse int64
-	for _, v := range r.Roster.Views {
+	for _, v := range r.Observer.Roster.Views {
 		size, inUse = max(size, v.DBSize), max(inUse, v.DBInUse)
 	}
 	need := size + restore.Room(size) // with the snapshot that is made of the data
@@ -49,20 +49,21 @@ func (r *Recovery) PrepareChange(ctx context.Context) error {
 	}
 	// The two servers count a little differently. The restore measures the snapshot, but only after the stop.
 	data := converge.NewData{Hosts: r.Hosts, Size: size, InUse: func(context.Context, bool) (int64, error) { return inUse, nil }}
-	if err := r.CheckOutcome(ctx, data); err != nil {
+	if err := r.Servers.CheckOutcome(ctx, data); err != nil {
 		return err
 	}
-	r.fromMember = slices.ContainsFunc(r.Hosts, func(h *engine.Host) bool { return !datasource.CanSaveLater(ctx, r.Sources(), h, size, need) })
+	r.fromMember = slices.ContainsFunc(r.Hosts,
+		func(h *engine.Host) bool { return !datasource.CanSaveLater(ctx, r.Observer.Sources(), h, size, need) })
 	if r.fromMember {
 		err = r.startStopped(ctx)
 	} else {
-		err = r.On(r.Hosts, func(h *engine.Host) error { _, err := r.tools.Program(ctx, r.Sources(), h); return err })
+		err = r.On(r.Hosts, func(h *engine.Host) error { _, err := r.tools.Program(ctx, r.Observer.Sources(), h); return err })
 	}
 	if err != nil {
 		return err
 	}
-	r.seen = r.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, Tools: &r.tools})
-	return r.CheckHosts(r.seen)
+	r.seen = r.Observer.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, Tools: &r.tools})
+	return r.Checks.CheckHosts(r.seen)
 }
 
 // startStopped brings back the members that an interrupted run has stopped, because only a running one can send its data.

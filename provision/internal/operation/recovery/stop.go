@@ -92,7 +92,7 @@ func (r *Recovery) keepWrites(ctx context.Context, h *engine.Host) error {
 	}
 	r.File = saved.Path
 	if !clone {
-		r.Note(func(e *workstation.Ledger) { e.Saved(saved.ClusterID, saved.Revision) })
+		r.Ledger.Update(func(e *workstation.Ledger) { e.Saved(saved.ClusterID, saved.Revision) })
 	}
 	return ctx.Err()
 }
@@ -137,7 +137,7 @@ func (r *Recovery) permitUnblocked(ctx context.Context, h *engine.Host, cause er
 		r.Report(engine.Warning, "stop", h.Name, fmt.Sprintf("writes cannot be blocked (%v); the last writes before the stop may be lost", cause))
 		return nil
 	}
-	err := r.Permit(ctx, converge.Risk(diagnosis.WritesNotBlocked, cause.Error()))
+	err := r.Risks.Permit(ctx, converge.Risk(diagnosis.WritesNotBlocked, cause.Error()))
 	r.refused = err != nil
 	return err
 }

@@ -73,7 +73,7 @@ func (r *Removal) findLeftovers(ctx context.Context, h *engine.Host) (l leftover
 	}
 	if b := r.Cluster.Backup; b != nil && path.IsAbs(b.To) {
 		what := "the continuous backup, which other members may need; if it is on a file server, only unmount it"
-		if r.BackupBelongsToOriginal() { // after a drill, this is the backup of production
+		if r.Copy.BackupBelongsToOriginal() { // after a drill, this is the backup of production
 			what = "DO NOT DELETE: the continuous backup of the original cluster; only unmount it"
 		}
 		l.kept = append(l.kept, hostdata.Kept{Host: h.Name, Path: b.To, What: what})

@@ -13,12 +13,12 @@ import (
 func (r *Removal) outlook(removal map[string][]string) hostdata.Outlook {
 	o := hostdata.Outlook{Removal: removal, Copy: r.Copy.Is}
 	cleared := r.Only(func(h *engine.Host) bool { return r.Host == "" || r.Host == h.Name })
-	o.Serves = slices.ContainsFunc(cleared, func(h *engine.Host) bool { return r.Roster.Views[h.Name].Leader != 0 })
+	o.Serves = slices.ContainsFunc(cleared, func(h *engine.Host) bool { return r.Observer.Roster.Views[h.Name].Leader != 0 })
 	o.Silent = slices.ContainsFunc(cleared, func(h *engine.Host) bool {
-		return h.Facts.Unit.Running() && r.Roster.Views[h.Name].MemberID == 0
+		return h.Facts.Unit.Running() && r.Observer.Roster.Views[h.Name].MemberID == 0
 	})
-	for _, l := range r.Roster.Members {
-		switch leaves := slices.ContainsFunc(cleared, func(h *engine.Host) bool { return r.Roster.ID(h) == l.ID }); {
+	for _, l := range r.Observer.Roster.Members {
+		switch leaves := slices.ContainsFunc(cleared, func(h *engine.Host) bool { return r.Observer.Roster.ID(h) == l.ID }); {
 		case leaves && l.Learner:
 			o.Members++
 		case leaves:

@@ -52,7 +52,7 @@ type Removal struct {
 // Look finds data directories that earlier operations have moved aside, and other copies of the data.
 // In a reset it comes after AskMembers.
 func (r *Removal) Look(ctx context.Context) error {
-	r.FindCopy()
+	r.Copy.Find()
 	r.continuesElsewhere = r.outlivedByQuorum() || r.hasMoved()
 	r.isDrill = r.Copy.Is && r.Data && r.Host == "" && r.lacksOwnWrites(ctx)
 	r.copies, r.leftovers = map[string][]string{}, map[string]leftovers{}
@@ -78,26 +78,26 @@ func (r *Removal) Look(ctx context.Context) error {
 
 // AskMembers finds the hosts whose members vote in a cluster that has further members.
 func (r *Removal) AskMembers(ctx context.Context) error {
-	r.FindCopy()
+	r.Copy.Find()
 	running := r.Only(func(h *engine.Host) bool {
-		_, apart := r.Findings.With(diagnosis.Split).About(h.Name) // it has the member list of another cluster
+		_, apart := r.Observer.Findings.With(diagnosis.Split).About(h.Name) // it has the member list of another cluster
 		return h.Facts.Unit.Running() && !apart
 	})
 	if len(running) == 0 {
 		return nil
 	}
-	if err := r.Ask(ctx, running); err != nil {
+	if err := r.Observer.Ask(ctx, running); err != nil {
 		r.Log.Debug("cannot ask the members", "error", err)
 	}
 	r.voters = map[string]int{}
 	others := 0
-	for _, l := range r.Roster.Members {
-		if !slices.ContainsFunc(r.Hosts, func(h *engine.Host) bool { return r.Roster.ID(h) == l.ID }) && !l.Learner {
+	for _, l := range r.Observer.Roster.Members {
+		if !slices.ContainsFunc(r.Hosts, func(h *engine.Host) bool { return r.Observer.Roster.ID(h) == l.ID }) && !l.Learner {
 			others++
 		}
 	}
 	for _, h := range r.Hosts {
-		if l, ok := r.Roster.Members.Find(h.Want.Member); ok && !l.Learner && h.Facts.Unit.Running() && others > 0 {
+		if l, ok := r.Observer.Roster.Members.Find(h.Want.Member); ok && !l.Learner && h.Facts.Unit.Running() && others > 0 {
 			r.voters[h.Name] = others
 		}
 	}
@@ -118,7 +118,7 @@ func (r *Removal) Outlived() bool {
 		}
 	}
 	// A member that was down when it was removed does not know of that.
-	mostHaveLeft := former > 0 && former >= current && r.Roster.Leader == 0
+	mostHaveLeft := former > 0 && former >= current && r.Observer.Roster.Leader == 0
 	return len(r.voters) > 0 || mostHaveLeft
 }
 
@@ -129,7 +129,7 @@ func (r *Removal) cautions(h *engine.Host) []string {
 	case others > 0:
 		return []string{fmt.Sprintf("ITS MEMBER VOTES IN A RUNNING CLUSTER with %d members on other hosts, which need it for the quorum "+
 			"(muster remove %s takes it out of the cluster first)", others, h.Name)}
-	case r.Host == "" && r.Roster.Views[h.Name].Leader != 0:
+	case r.Host == "" && r.Observer.Roster.Views[h.Name].Leader != 0:
 		serving := "CLUSTER " + r.Cluster.Name + " IS SERVING: its clients, such as Kubernetes, lose their database"
 		// A drill has the name of its original. The warning stays whole, because a copy may have become production.
 		if h.Facts.Record.Copy {
@@ -287,7 +287,7 @@ func (r *Removal) Confirm(ask func(map[string][]string) (bool, error)) func(cont
 		if !ok {
 			return engine.ErrDeclined
 		}
-		return r.Permit(ctx)
+		return r.Risks.Permit(ctx)
 	}
 }
 

@@ -173,7 +173,7 @@ func (a *Abort) Forget(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	a.State.Note(func(e *workstation.Ledger) {
+	a.Ledger.Update(func(e *workstation.Ledger) {
 		if slices.Contains(strings.Split(a.Begun.Replaces, ","), e.ClusterID) {
 			e.Resume()
 		}
@@ -182,7 +182,7 @@ func (a *Abort) Forget(ctx context.Context) error {
 }
 
 func (a *Abort) forgetPreparations(ctx context.Context) error {
-	a.State.Note((*workstation.Ledger).Resume)
+	a.Ledger.Update((*workstation.Ledger).Resume)
 	return a.On(a.Hosts, func(h *engine.Host) error {
 		return h.ChangeByScript(ctx, "deleted the working files of the restore", switchover.RemoveWorking(h))
 	})

@@ -43,7 +43,7 @@ func (s *Restore) MakeCertificates(ctx context.Context) error {
 		return err
 	}
 	_, missing := os.Stat(filepath.Join(s.Cluster.PKI.Dir, "ca.crt"))
-	err := s.State.MakeCertificates(ctx)
+	err := s.Certificates.Make(ctx)
 	if missing != nil && err == nil {
 		s.warnOfNewCA()
 	}
@@ -62,7 +62,7 @@ func (s *Restore) MakeCertificates(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := s.CompareAll(ctx); err != nil {
+	if err := s.Installer.CompareAll(ctx); err != nil {
 		return err
 	}
 	return s.On(s.Hosts, func(h *engine.Host) error { return s.spare(ctx, h) })
@@ -91,12 +91,12 @@ func (s *Restore) replaceCA(ctx context.Context) error {
 		return engine.Local(err)
 	}
 	s.warnOfNewCA()
-	if err := s.State.MakeCertificates(ctx); err != nil {
+	if err := s.Certificates.Make(ctx); err != nil {
 		return err
 	}
 	// Before the old CA goes: a host whose record names an unknown one is refused.
 	recorded := s.Only(func(h *engine.Host) bool { return h.Facts.Record != (actual.Record{}) })
-	if err := s.On(recorded, func(h *engine.Host) error { return s.Record(ctx, h) }); err != nil {
+	if err := s.On(recorded, func(h *engine.Host) error { return s.Installer.Record(ctx, h) }); err != nil {
 		return err
 	}
 	if err := s.PKI.DropOldCA(ctx); err != nil {
@@ -105,5 +105,5 @@ func (s *Restore) replaceCA(ctx context.Context) error {
 	if _, err := s.PKI.EndRotation(ctx); err != nil {
 		return engine.Local(err)
 	}
-	return s.State.MakeCertificates(ctx)
+	return s.Certificates.Make(ctx)
 }

@@ -37,7 +37,7 @@ func (s *Restore) decideCopy(ctx context.Context, seen *collector.Result) (err e
 		s.becomeCopy(seen)
 	}
 	s.Copy.Decided = true
-	if s.BackupBelongsToOriginal() {
+	if s.Copy.BackupBelongsToOriginal() {
 		s.Report(engine.Note, "examine", "", "the copy has no continuous backup, because "+s.Copy.Spares+" belongs to the original")
 	}
 	return nil
@@ -50,7 +50,7 @@ func (s *Restore) stayCopy() error {
 	isOwnState := slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool {
 		return h.Facts.Record.Copy && source != "" && h.Facts.Record.ClusterID == source
 	})
-	if !s.plan().LosesWrites || isOwnState || s.isOfOtherName() || s.OwnsBackup() {
+	if !s.plan().LosesWrites || isOwnState || s.isOfOtherName() || s.Copy.OwnsBackup() {
 		s.Report(engine.Note, "examine", "", "the cluster on these hosts stays a COPY")
 		return nil
 	}
@@ -67,13 +67,13 @@ func (s *Restore) copyOrReplacement(ctx context.Context, seen *collector.Result)
 	restored := diagnosis.Restored{Namesake: s.Origin.Cluster == s.Cluster.Name || (s.Origin.Cluster == "" && len(s.Cluster.Callers()) > 0)}
 	refusal := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.TakeOver, Snapshot: restored}, seen.Evidence)
 	if refusal == nil || s.AskCopy == nil {
-		return false, s.Foresee(refusal)
+		return false, s.Risks.Foresee(refusal)
 	}
-	if err := cmp.Or(s.foreseeNewer(ctx), s.Preview()); err != nil { // the answer "replacement" accepts these, too
+	if err := cmp.Or(s.foreseeNewer(ctx), s.Risks.Preview()); err != nil { // the answer "replacement" accepts these, too
 		return false, err
 	}
 	isCopy, err := s.AskCopy(refusal.Error())
-	s.ForgetHarms() // announce finds those of a replacement again
+	s.Risks.ForgetHarms() // announce finds those of a replacement again
 	if err != nil && !errors.Is(err, engine.ErrDeclined) {
 		return false, engine.Local(err)
 	}

@@ -18,5 +18,5 @@ func (s *Restore) CheckLocation(ctx context.Context) error {
 	if s.Source.Place != "" { // the source must not change with the inventory
 		more = ", and name the source: " + shellword.Join("muster", "restore", s.Source.Place)
 	}
-	return datasource.CheckOwner(s.Sources(), s.evidence(ctx).Spans(), more)
+	return datasource.CheckOwner(s.Observer.Sources(), s.evidence(ctx).Spans(), more)
 }

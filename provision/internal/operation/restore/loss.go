@@ -70,7 +70,7 @@ type Aside struct {
 func (s *Restore) Confirm(ask func(Loss) (bool, error)) func(context.Context) error {
 	return func(ctx context.Context) error {
 		loss := Loss{Cluster: s.Cluster.Name, Snapshot: s.Saved, Origin: s.Origin, Begins: s.begins(), Source: s.Source, Current: s.replaced.now}
-		loss.Drill = s.Copy.Is && !s.isOfOtherName() && !s.OwnsBackup() && !slices.ContainsFunc(s.Hosts, hasDataOfOriginal)
+		loss.Drill = s.Copy.Is && !s.isOfOtherName() && !s.Copy.OwnsBackup() && !slices.ContainsFunc(s.Hosts, hasDataOfOriginal)
 		s.compare(ctx, &loss)
 		if s.earlier.Is(phase.Restore, phase.Disrupted) {
 			s.Report(engine.Warning, "confirm", "", "the hosts have changed since an interrupted restore, so this run creates another cluster; "+
@@ -95,29 +95,29 @@ func (s *Restore) Confirm(ask func(Loss) (bool, error)) func(context.Context) er
 		if !ok {
 			return engine.ErrDeclined
 		}
-		return s.Permit(ctx)
+		return s.Risks.Permit(ctx)
 	}
 }
 
 // announce shows all harms of a new restore. The operator has agreed to those of a recovery and of an interrupted restore.
 func (s *Restore) announce(ctx context.Context, replacesData bool) error {
 	if !s.plan().LosesWrites {
-		return s.Preview()
+		return s.Risks.Preview()
 	}
 	if err := s.foreseeNewer(ctx); err != nil {
 		return err
 	}
 	if !replacesData {
-		return s.Announce()
+		return s.Risks.Announce()
 	}
 	mayFail, unsaved := s.judgeWayBack(ctx)
-	if err := s.Foresee(unsaved); err != nil {
+	if err := s.Risks.Foresee(unsaved); err != nil {
 		return err
 	}
 	if mayFail {
-		return s.Announce(diagnosis.OnlyCopy)
+		return s.Risks.Announce(diagnosis.OnlyCopy)
 	}
-	return s.Announce()
+	return s.Risks.Announce()
 }
 
 // foreseeNewer notes the sources that have, or may have, writes which the snapshot lacks. A copy takes nothing from them.
@@ -127,7 +127,7 @@ func (s *Restore) foreseeNewer(ctx context.Context) error {
 	}
 	seen := s.evidence(ctx)
 	back := diagnosis.Operation{Action: diagnosis.GoBack, Snapshot: diagnosis.Restored{At: s.position(seen)}}
-	return s.Foresee(diagnosis.Allow(back, seen.Evidence))
+	return s.Risks.Foresee(diagnosis.Allow(back, seen.Evidence))
 }
 
 // permitLoss is Confirm for hosts without data. A refusal must have the loss, too, so the warning comes first.
@@ -139,7 +139,7 @@ func (s *Restore) permitLoss(ctx context.Context) error {
 				fmt.Sprintf("the snapshot ends at revision %d: ALL WRITES SINCE THEN ARE LOST", s.Saved.Revision))
 		}
 	}
-	return s.Permit(ctx)
+	return s.Risks.Permit(ctx)
 }
 
 // Begins reports whether this run creates a cluster, and does not go on with that of an interrupted one.

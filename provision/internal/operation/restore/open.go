@@ -70,7 +70,7 @@ func (s *Restore) Open(ctx context.Context, identity string) (err error) {
 	s.supply.canBuild = datasource.CanBuild(s.Hosts)
 	s.supply.built = make([]report.Prepared, len(s.Hosts))
 	if s.File == "" {
-		s.supply.held = datasource.ParseHeld(s.Sources(), s.Source.File)
+		s.supply.held = datasource.ParseHeld(s.Observer.Sources(), s.Source.File)
 		if s.supply.canBuild && s.describe(ctx) && s.decide(strategy.Sound).Builds {
 			err = s.verifyHeld(ctx)
 		} else {
@@ -91,7 +91,7 @@ func (s *Restore) describe(ctx context.Context) bool {
 	held := s.supply.held
 	excerpt, err := s.scratchFile(0)
 	if err == nil {
-		s.Saved, err = s.tools().Describe(ctx, s.Sources(), held, excerpt)
+		s.Saved, err = s.tools().Describe(ctx, s.Observer.Sources(), held, excerpt)
 	}
 	if err != nil {
 		s.Log.Debug("the host cannot read the snapshot", "file", held.String(), "error", err)

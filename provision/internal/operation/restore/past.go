@@ -53,12 +53,12 @@ func (p *Past) addMember(m Member) {
 // Learn adds what the workstation, the records of the hosts, copies of the data and running
 // members tell.
 func (p *Past) Learn(ctx context.Context, s *converge.State, found []datasource.Copy) {
-	if s.Readings == nil {
+	if s.Observer.Readings == nil {
 		tools := &datasource.Reader{Unlocked: true}
 		defer tools.TidyAll(ctx, s.Run)
-		s.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, Tools: tools})
+		s.Observer.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, Tools: tools})
 	}
-	known := s.Readings.Ledger.OrZero()
+	known := s.Observer.Readings.Ledger.OrZero()
 	if s.Copy.Is && !workstation.IsSeparate(s.Cluster) { // it describes the original
 		known = workstation.Ledger{}
 	}
@@ -74,7 +74,7 @@ func (p *Past) Learn(ctx context.Context, s *converge.State, found []datasource.
 		p.addClusters(c.Cluster)
 		p.saw(max(c.Revision, c.Reached))
 	}
-	for _, h := range s.Readings.Hosts {
+	for _, h := range s.Observer.Readings.Hosts {
 		p.addClusters(h.Contents.OrZero().ClusterID)
 		p.saw(max(h.Member.OrZero().View.Revision, h.History.OrZero().Revision))
 		for _, m := range h.Contents.OrZero().Members {
@@ -150,7 +150,7 @@ func (s *Restore) Remember(context.Context) error {
 		return nil
 	}
 	s.replaces = strings.Join(s.replaced.past.Clusters, ",")
-	s.Note(func(e *workstation.Ledger) {
+	s.Ledger.Update(func(e *workstation.Ledger) {
 		// The ledger takes its own cluster for replaced only when it has seen the next one serve. Any other
 		// cluster would count as replaced at once, also after the restore is given up.
 		if last := s.replaced.last; last != "" && last != e.ClusterID && !e.Ended(last) {

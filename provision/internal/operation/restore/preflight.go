@@ -22,7 +22,7 @@ func (s *Restore) Preflight(ctx context.Context) error {
 	if err := preflight.Outdated(s.Run, s.PKI); err != nil {
 		return err
 	}
-	if err := s.CheckHosts(s.evidence(ctx)); err != nil {
+	if err := s.Checks.CheckHosts(s.evidence(ctx)); err != nil {
 		return err
 	}
 	found, err := preflight.Examiner{Run: s.Run, Store: s.PKI}.Examine(s.Hosts,
@@ -32,14 +32,14 @@ func (s *Restore) Preflight(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := s.Refuse(found); err != nil {
+	if err := s.Checks.Refuse(found); err != nil {
 		return err
 	}
-	if err := s.FindPrograms(ctx); err != nil {
+	if err := s.Servers.FindPrograms(ctx); err != nil {
 		return err
 	}
 	data := converge.NewData{Hosts: s.due(), Builds: s.plan().Builds, Size: s.Contents.Size, InUse: s.inUse}
-	if err := s.CheckOutcome(ctx, data); err != nil {
+	if err := s.Servers.CheckOutcome(ctx, data); err != nil {
 		return err
 	}
 	return preflight.Paths{Run: s.Run, Programs: s.Programs, Members: s.Hosts, IsNew: func(*engine.Host) bool { return true }}.Check(ctx)

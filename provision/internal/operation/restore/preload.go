@@ -22,7 +22,7 @@ func (s *Restore) Preload(ctx context.Context) error {
 			return err
 		}
 		return h.Change(ctx, "loaded the snapshot into "+datasource.BuiltDir(h), func(ctx context.Context) error {
-			build := s.tools().StartBuild(ctx, s.Sources(), placedOn(h), "--await-sequel")
+			build := s.tools().StartBuild(ctx, s.Observer.Sources(), placedOn(h), "--await-sequel")
 			s.supply.preloaded[slices.Index(s.Hosts, h)] = build
 			return withBuildHint(build.Loaded())
 		})
@@ -47,7 +47,7 @@ func (s *Restore) endPreload() {
 func (s *Restore) Advance(ctx context.Context, file string, contents snapshot.Contents) error {
 	defer s.endPreload()
 	loaded := s.Saved.Revision
-	s.File, s.Saved, s.Contents, s.supply.held = "", contents, contents, datasource.ParseHeld(s.Sources(), file)
+	s.File, s.Saved, s.Contents, s.supply.held = "", contents, contents, datasource.ParseHeld(s.Observer.Sources(), file)
 	s.follow(s.decide(strategy.Sound))
 	if err := s.placeHeld(ctx); err != nil {
 		return err
@@ -63,7 +63,7 @@ func (s *Restore) sendSequel(ctx context.Context, after int64) error {
 	if err != nil {
 		return err
 	}
-	if err := s.tools().FetchSequel(ctx, s.Sources(), s.supply.held, after, sequel); err != nil {
+	if err := s.tools().FetchSequel(ctx, s.Observer.Sources(), s.supply.held, after, sequel); err != nil {
 		return err
 	}
 	return s.On(s.Hosts, func(h *engine.Host) error {

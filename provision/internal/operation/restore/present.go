@@ -124,7 +124,7 @@ func hasDataNow(h *engine.Host) bool { return h.Facts.Data == actual.DataFilled 
 // evidence reads the hosts and the backup store, once.
 func (s *Restore) evidence(ctx context.Context) *collector.Result {
 	if s.replaced.evidence == nil {
-		s.replaced.evidence = s.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, Tools: s.tools()})
+		s.replaced.evidence = s.Observer.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, Tools: s.tools()})
 	}
 	return s.replaced.evidence
 }

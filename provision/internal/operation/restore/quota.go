@@ -22,7 +22,7 @@ func (s *Restore) inUse(ctx context.Context, ofEtcd bool) (int64, error) {
 	}
 	switch {
 	case s.File == "": // only musterd is restored from a file on a host
-		return s.tools().InUse(ctx, s.Sources(), s.supply.held, compacted)
+		return s.tools().InUse(ctx, s.Observer.Sources(), s.supply.held, compacted)
 	case ofEtcd:
 		return defragmentedSize(s.File)
 	}

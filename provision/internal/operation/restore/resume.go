@@ -146,7 +146,7 @@ func (s *Restore) keepBootstraps() error {
 			bootstraps[h.Name] = own
 		}
 	}
-	return s.SetBootstraps(bootstraps)
+	return s.Desired.SetBootstraps(bootstraps)
 }
 
 // restoring returns what a host is to remember of this restore.

@@ -164,7 +164,7 @@ func (s *Restore) readRevision(ctx context.Context, span archive.Span) error {
 		return err
 	}
 	defer remove()
-	return datasource.WithBackup(ctx, s.Sources(), s.tools(), datasource.BackupPlace(s.Cluster), func(r archive.Reader) error {
+	return datasource.WithBackup(ctx, s.Observer.Sources(), s.tools(), datasource.BackupPlace(s.Cluster), func(r archive.Reader) error {
 		state, err := r.SaveOf(ctx, span, span.To, filepath.Join(dir, "state.db"))
 		if err == nil {
 			s.replaced.past.saw(state.Revision)

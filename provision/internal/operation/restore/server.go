@@ -56,7 +56,7 @@ func (s buildingMusterd) build(ctx context.Context, h *engine.Host) error {
 		flags = append(flags, fmt.Sprint("--revision=", s.Contents.Revision))
 	}
 	return h.Change(ctx, "built the new database in "+datasource.BuiltDir(h), func(ctx context.Context) (err error) {
-		*s.builtOn(h), err = s.tools().StartBuild(ctx, s.Sources(), placedOn(h), flags...).Finish(nil)
+		*s.builtOn(h), err = s.tools().StartBuild(ctx, s.Observer.Sources(), placedOn(h), flags...).Finish(nil)
 		return err
 	})
 }

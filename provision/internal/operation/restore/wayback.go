@@ -98,7 +98,7 @@ func (s *Restore) presentHost(ctx context.Context) string {
 		isPresent := s.hasHistory(h) && !c.InMemory && c.Serves == s.replaced.live
 		knowsRevision := max(c.Holds.Revision, c.Data.Revision) > 0
 		if isPresent && knowsRevision &&
-			datasource.CanSaveLater(ctx, s.Sources(), h, seen.Of(h.Name).Member.OrZero().View.DBSize, Room(s.Contents.Size)) {
+			datasource.CanSaveLater(ctx, s.Observer.Sources(), h, seen.Of(h.Name).Member.OrZero().View.DBSize, Room(s.Contents.Size)) {
 			return c.Name
 		}
 	}
@@ -132,7 +132,7 @@ func (s *Restore) saveAside(ctx context.Context, begun actual.Restoring) error {
 	if begun.Unsaved == "" {
 		return nil
 	}
-	saved, complete, err := s.tools().SaveReplaced(ctx, s.Sources(), begun,
+	saved, complete, err := s.tools().SaveReplaced(ctx, s.Observer.Sources(), begun,
 		snapshot.Place{Dir: s.Members.BackupDir(beforeDir), Recipient: s.Cluster.Backup.EncryptTo()})
 	if err != nil {
 		if !begun.Recovers { // the snapshot of an earlier run lacks what the old members have written since
@@ -142,7 +142,7 @@ func (s *Restore) saveAside(ctx context.Context, begun actual.Restoring) error {
 	}
 	s.Before = saved.Path
 	s.replaced.past.saw(saved.Revision)
-	s.Note(func(e *workstation.Ledger) { e.Revision = max(e.Revision, saved.Revision) })
+	s.Ledger.Update(func(e *workstation.Ledger) { e.Revision = max(e.Revision, saved.Revision) })
 	s.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %s, from %s",
 		saved.Path, saved.Revision, plural.Of(saved.Keys, "key"), saved.Member))
 	if !complete {
@@ -254,7 +254,7 @@ func (s *Restore) SavePresent(ctx context.Context) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case err != nil && s.plan().LosesWrites:
-		return s.Permit(ctx, converge.Risk(diagnosis.OnlyCopy, err.Error()))
+		return s.Risks.Permit(ctx, converge.Risk(diagnosis.OnlyCopy, err.Error()))
 	case err != nil: // to refuse would leave an interrupted restore unfinished
 		s.Report(engine.Warning, "save", "", fmt.Sprintf("the present state cannot be saved (%v); its data is only moved aside", err))
 	}
@@ -272,7 +272,7 @@ func (s *Restore) saveStopped(ctx context.Context, dir string) error {
 	err := errors.New("no host has data that can be read")
 	for _, c := range diagnosis.Rebuild(s.evidence(ctx).Evidence, diagnosis.Request{}).Copies {
 		var contents snapshot.Contents
-		if s.Before, contents, err = s.tools().Keep(ctx, s.Sources(), c.Name, dir); err == nil {
+		if s.Before, contents, err = s.tools().Keep(ctx, s.Observer.Sources(), c.Name, dir); err == nil {
 			s.replaced.past.saw(contents.Revision)
 			s.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %s, from %s",
 				s.Before, contents.Revision, plural.Of(contents.Keys, "key"), c.Name))

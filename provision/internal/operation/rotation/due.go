@@ -54,7 +54,7 @@ func (r *Rotation) isDue(ctx context.Context, selected func(path string, expires
 	isSelected := func(c pki.Certificate) bool {
 		return c.Role != pki.CA && c.Serial != "" && selected(strings.TrimSuffix(c.Path, ".crt"), c.NotAfter)
 	}
-	if err != nil || slices.ContainsFunc(in.Certificates, isSelected) || r.Use(bundle) != nil {
+	if err != nil || slices.ContainsFunc(in.Certificates, isSelected) || r.Desired.Use(bundle) != nil {
 		return true
 	}
 	// While members move, apply gives them other certificates than those of the workstation.
@@ -104,7 +104,7 @@ func (r *Rotation) lacksFiles(ctx context.Context) bool {
 // checkAddresses refuses certificates that would lock out those who use the present address of a member.
 func (r *Rotation) checkAddresses() error {
 	for _, h := range r.Only(moves) {
-		at, pairs := installedAt(h), r.Bundle.Hosts[h.Name]
+		at, pairs := installedAt(h), r.Desired.Bundle.Hosts[h.Name]
 		for _, port := range []struct {
 			url  string
 			pair pki.Pair

@@ -53,7 +53,7 @@ func (r *Rotation) awaitLoaded(ctx context.Context, hosts []*engine.Host, prove 
 	}
 	defer c.Close()
 	for _, h := range c.LeaderLast(ctx, due) {
-		if err := r.ControlPlane().Turn(ctx, h, func() error { return c.Restart(ctx, h) }); err != nil {
+		if err := r.Kubernetes.ControlPlane().Turn(ctx, h, func() error { return c.Restart(ctx, h) }); err != nil {
 			return err
 		}
 		if err := r.awaitProof(ctx, h, prove, r.Members.Ready.Timeout); err != nil {
@@ -125,7 +125,7 @@ func (r *Rotation) installCertificates(ctx context.Context, h *engine.Host, whic
 			return err
 		}
 	}
-	return r.Record(ctx, h)
+	return r.Installer.Record(ctx, h)
 }
 
 func fileChanges(h *engine.Host) []plan.Change {

@@ -52,7 +52,7 @@ func (r *Rotation) CheckMembers(context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := r.ExamineAPIServers(found); err != nil {
+	if err := r.Checks.ExamineAPIServers(found); err != nil {
 		return err
 	}
 	return found.OrNil()
@@ -60,7 +60,7 @@ func (r *Rotation) CheckMembers(context.Context) error {
 
 // LeaveOutUnfit goes on without a minority of hosts whose members cannot take new certificates now.
 func (r *Rotation) LeaveOutUnfit() error {
-	return r.WithoutUnfit(preflight.Clock, preflight.Privilege, preflight.AsRoot(checkMember))
+	return r.Omissions.WithoutUnfit(preflight.Clock, preflight.Privilege, preflight.AsRoot(checkMember))
 }
 
 func checkMember(e *preflight.Exam) error {
@@ -94,10 +94,10 @@ func (r *Rotation) RenewCertificates(due func(path string, expires time.Time) bo
 		if err != nil {
 			return engine.Local(err)
 		}
-		if err := r.Created(bundle, made); err != nil {
+		if err := r.Desired.Created(bundle, made); err != nil {
 			return err
 		}
-		if err := r.CheckNames(ctx, bundle); err != nil {
+		if err := r.Certificates.CheckNames(ctx, bundle); err != nil {
 			return err
 		}
 		return r.checkAddresses()
@@ -147,7 +147,7 @@ func (r *Rotation) RollCertificates(ctx context.Context) error {
 // hasOtherCause reports whether a majority works, and no certificate explains why the others do not. A restart would not help those.
 func (r *Rotation) hasOtherCause(unhealthy, healthy []*engine.Host) bool {
 	changesCA := r.CA.Phase != "" && r.CA.Phase != pki.Settled
-	explained := len(r.Findings.With(diagnosis.CertificatesExpired, diagnosis.CertificateWrong)) > 0
+	explained := len(r.Observer.Findings.With(diagnosis.CertificatesExpired, diagnosis.CertificateWrong)) > 0
 	return len(healthy) > len(unhealthy) && !changesCA && !explained
 }
 
@@ -183,7 +183,7 @@ func (r *Rotation) splitByHealth(ctx context.Context) (unhealthy, healthy []*eng
 
 // servedNote names what every endpoint of the host has been seen to serve.
 func (r *Rotation) servedNote(h *engine.Host) string {
-	pairs := r.Bundle.Hosts[h.Name]
+	pairs := r.Desired.Bundle.Hosts[h.Name]
 	return fmt.Sprintf("serves %s to clients and %s to members", serialOf(pairs.Server), serialOf(pairs.Peer))
 }
 
@@ -232,7 +232,7 @@ func (r *Rotation) readRotation(ctx context.Context, made []pki.Change) (err err
 	spec := desired.Certificates(r.Cluster)
 	bundle, more, err := r.PKI.Ensure(ctx, spec)
 	if err == nil {
-		return r.Created(bundle, append(made, more...))
+		return r.Desired.Created(bundle, append(made, more...))
 	}
 	if !errors.Is(err, pki.ErrKeyMissing) && !errors.Is(err, pki.ErrExpired) {
 		return engine.Local(err)
@@ -244,13 +244,13 @@ func (r *Rotation) readRotation(ctx context.Context, made []pki.Change) (err err
 	if _, err := etcdclient.TLS(in.Bundle.CA, in.Bundle.HealthcheckClient); err != nil {
 		return engine.Local(hint.Add(fmt.Errorf("load muster's client certificate from %s: %w", r.Cluster.PKI.Dir, err), "move its files away and run muster certs recover to copy them from the hosts"))
 	}
-	return r.Created(in.Bundle, made)
+	return r.Desired.Created(in.Bundle, made)
 }
 
 // HasExpired reports whether the old CA or some of its leaves had expired when the run began. The
 // cluster then cannot be healthy before it has leaves of the new CA.
 func (r *Rotation) HasExpired() bool {
-	return r.CA.Expired || len(r.Findings.With(diagnosis.CertificatesExpired)) > 0
+	return r.CA.Expired || len(r.Observer.Findings.With(diagnosis.CertificatesExpired)) > 0
 }
 
 // TrustNewCA installs the bundle of both CAs everywhere and proves that every
@@ -289,7 +289,7 @@ func (r *Rotation) installBundle(ctx context.Context, hosts []*engine.Host) erro
 // SwitchCA lets the new CA sign and renews every leaf.
 func (r *Rotation) SwitchCA(ctx context.Context) error {
 	if r.CA.Phase == pki.Trusting && !r.HasExpired() {
-		if err := r.ControlPlane().BeforeCAChange(ctx, diagnosis.SwitchCA, r.CA.NewCA, r.Prepared); err != nil {
+		if err := r.Kubernetes.ControlPlane().BeforeCAChange(ctx, diagnosis.SwitchCA, r.CA.NewCA, r.Prepared); err != nil {
 			return err
 		}
 		if err := r.permitDistrust(ctx, nil); err != nil {
@@ -306,7 +306,7 @@ func (r *Rotation) SwitchCA(ctx context.Context) error {
 	if r.CA, err = r.PKI.Rotation(ctx); err != nil {
 		return engine.Local(err)
 	}
-	return r.Created(bundle, made)
+	return r.Desired.Created(bundle, made)
 }
 
 // ProveNewLeaves demands, on every endpoint of every member, a certificate of
@@ -314,7 +314,7 @@ func (r *Rotation) SwitchCA(ctx context.Context) error {
 func (r *Rotation) ProveNewLeaves(ctx context.Context) error {
 	return r.On(r.Hosts, func(h *engine.Host) error {
 		err := r.awaitProof(ctx, h, func(ctx context.Context, h *engine.Host) error {
-			return shakeAll(ctx, h, r.Bundle.HealthcheckClient, func(url string, _ pki.Role, shown etcdclient.Handshake) error {
+			return shakeAll(ctx, h, r.Desired.Bundle.HealthcheckClient, func(url string, _ pki.Role, shown etcdclient.Handshake) error {
 				if !shown.ServedBy(r.CA.NewCA) {
 					return hint.Add(&staleError{fmt.Sprintf("%s still serves a certificate of the old CA (%x) on %s, so the old CA stays trusted", h.Name, shown.Served.SerialNumber, url)}, "run muster certs renew, then muster certs rotate-ca")
 				}
@@ -333,7 +333,7 @@ const reconnectTime = time.Second
 // kube-apiserver keeps its connections to the others.
 func (r *Rotation) DropOldCA(ctx context.Context) error {
 	if r.CA.Phase == pki.Issuing {
-		if err := r.ControlPlane().BeforeCAChange(ctx, diagnosis.DropCA, r.CA.NewCA, r.Prepared); err != nil {
+		if err := r.Kubernetes.ControlPlane().BeforeCAChange(ctx, diagnosis.DropCA, r.CA.NewCA, r.Prepared); err != nil {
 			return err
 		}
 		if err := r.permitDistrust(ctx, r.otherCAs()); err != nil {

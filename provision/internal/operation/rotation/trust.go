@@ -20,13 +20,13 @@ import (
 // reviewed reports whether the hosts tell which CAs were approved. Everybody who can commit can
 // change a directory with recipients, and only apply shows a plan.
 func (r *Rotation) reviewed() bool {
-	return len(r.Cluster.PKI.Recipients) > 0 && !r.Follows && r.InstalledCAs() != nil
+	return len(r.Cluster.PKI.Recipients) > 0 && !r.Follows && r.Certificates.InstalledCAs() != nil
 }
 
 // checkTrust refuses to install a CA that needs a review, and names every other change of trust.
 func (r *Rotation) checkTrust(ctx context.Context) error {
 	begun, err := r.PKI.Rotation(ctx)
-	if added := pki.NameCAs(r.PKI.Trusted(), r.InstalledCAs()); len(added) > 0 && r.reviewed() {
+	if added := pki.NameCAs(r.PKI.Trusted(), r.Certificates.InstalledCAs()); len(added) > 0 && r.reviewed() {
 		fix := "remove it from the file, or review it with muster plan and install it with muster apply"
 		if begun.Installed && slices.Equal(added, pki.NameCAs(begun.NewCA)) {
 			fix = "an outdated checkout may have removed it from the hosts: review it with muster plan, " +
@@ -34,11 +34,11 @@ func (r *Rotation) checkTrust(ctx context.Context) error {
 		}
 		return hint.Add(fmt.Errorf("%s/ca.crt has the CA %s, which no host trusts", r.Cluster.PKI.Dir, added[0]), fix)
 	}
-	r.WarnOfTrust(begun.NewCA, begun.OldCA)
+	r.Certificates.WarnOfTrust(begun.NewCA, begun.OldCA)
 	if err != nil {
 		return err
 	}
-	return r.PermitTrust(ctx, begun.NewCA, begun.OldCA)
+	return r.Certificates.PermitTrust(ctx, begun.NewCA, begun.OldCA)
 }
 
 // discardUnseenCA gives up a new CA that has reached no host. A run that was killed leaves one, but
@@ -46,7 +46,7 @@ func (r *Rotation) checkTrust(ctx context.Context) error {
 // clients may trust it, and would be locked out by another one.
 func (r *Rotation) discardUnseenCA(ctx context.Context) error {
 	begun, err := r.PKI.Rotation(ctx)
-	if err != nil || !r.reviewed() || begun.Installed || len(pki.NameCAs(begun.NewCA, r.InstalledCAs())) == 0 {
+	if err != nil || !r.reviewed() || begun.Installed || len(pki.NameCAs(begun.NewCA, r.Certificates.InstalledCAs())) == 0 {
 		return err
 	}
 	return r.PKI.CancelRotation(ctx)
@@ -69,7 +69,8 @@ func (r *Rotation) permitDistrust(ctx context.Context, otherCAs []string) error 
 	if !r.CA.Expired { // else they are locked out already
 		seen.Exports = reading.Of(r.PKI.Copies(seen.Now))
 	}
-	return r.Permit(ctx, diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Distrust, Vouched: r.Prepared, OtherCAs: otherCAs}, seen))
+	return r.Risks.Permit(ctx, diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Distrust, Vouched: r.Prepared, OtherCAs: otherCAs},
+		seen))
 }
 
 func (r *Rotation) otherCAs() []string { return pki.NameCAs(r.PKI.Trusted(), r.CA.NewCA, r.CA.OldCA) }

@@ -198,7 +198,7 @@ func (l *lab) mustHaveNoDrift() {
 	for i, h := range s.Hosts {
 		unreachable[i] = engine.Connect(ctx, h)
 	}
-	seen := s.ReadCluster(ctx, converge.ReadOptions{Unreachable: unreachable, SkipDataSources: true})
+	seen := s.Observer.ReadCluster(ctx, converge.ReadOptions{Unreachable: unreachable, SkipDataSources: true})
 	if drift := seen.Findings.With(diagnosis.SettingsDiffer, diagnosis.InstallationDiffers); len(drift) > 0 {
 		l.t.Errorf("status reports drift after a successful run: %+v", drift)
 	}

@@ -228,7 +228,7 @@ func TestPlanChangesTheListOfAnAPIServerThatFailsBriefly(t *testing.T) {
 	} {
 		failures.Store(c.failures)
 		silent.Store(c.silent)
-		plane := s.ControlPlane()
+		plane := s.Kubernetes.ControlPlane()
 		plane.Patience = c.timeout
 		if changes := plane.PlanLists(a.context()); len(changes) != 1 || changes[0].Action != c.want {
 			t.Errorf("%+v: the plan has %+v", c, changes)
