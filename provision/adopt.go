@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/operation/adoption"
 	"muster/provision/internal/step/install"
@@ -74,7 +75,7 @@ func adoptSteps(a *adoption.Adoption) []engine.Step {
 		engine.Once("authority", a.ImportCA),
 		engine.Once("certificates", a.MakeCertificates),
 	}
-	steps = append(steps, installSteps(a.State, engine.EachHost("check the binary", a.CheckProgram))...)
+	steps = append(steps, shared.InstallSteps(a.State, engine.EachHost("check the binary", a.CheckProgram))...)
 	steps = append(steps, engine.EachHost("prepare", a.Prepare), engine.Once("user", a.AddUser))
 	if a.InPlace() {
 		return append(steps,
@@ -130,9 +131,9 @@ func Adopt(ctx context.Context, cluster *inventory.Cluster, o Options, how Adopt
 	defer finish(s, o)
 	a := how.adoption()
 	a.State = s
-	defer tidy(ctx, s, a.TidyTools)
+	defer shared.Tidy(ctx, s, a.TidyTools)
 	var kubernetes kube.Service
-	err = a.Do(ctx, append(lookSteps(a), engine.Once("plan", noting(s, &kubernetes, a.PlanKubeadm(how.Undo))))...)
+	err = a.Do(ctx, append(lookSteps(a), engine.Once("plan", shared.Noting(s, &kubernetes, a.PlanKubeadm(how.Undo))))...)
 	switch {
 	case err != nil:
 	case how.Undo:
@@ -147,14 +148,14 @@ func Adopt(ctx context.Context, cluster *inventory.Cluster, o Options, how Adopt
 			err = a.Do(ctx, append(adoptSteps(a), engine.Once("look for its key", a.ReportKeys))...)
 		}
 		if err == nil {
-			err = a.Do(ctx, append([]engine.Step{engine.EachHost("old data", oldetcd.Retire)}, backupSteps(s)...)...)
+			err = a.Do(ctx, append([]engine.Step{engine.EachHost("old data", oldetcd.Retire)}, shared.BackupSteps(s)...)...)
 		}
 	}
 	if undone := new(adoption.UndoneError); err == nil || errors.As(err, &undone) {
 		encryptAdopted(context.WithoutCancel(ctx), s)
 	}
 	if err == nil && !how.NewCA { // with a new CA no kube-apiserver is ready before the operator gives it new files
-		err = a.Do(ctx, controlPlaneSteps(s, s.Kubernetes.ControlPlane().LoadCA)...)
+		err = a.Do(ctx, shared.ControlPlaneSteps(s, s.Kubernetes.ControlPlane().LoadCA)...)
 	}
 	if err == nil {
 		err = a.Do(ctx, engine.Once("kubeadm", a.UpdateKubeadm))
@@ -163,9 +164,9 @@ func Adopt(ctx context.Context, cluster *inventory.Cluster, o Options, how Adopt
 		if errors.Is(err, ErrDeclined) {
 			return nil, ErrDeclined
 		}
-		return nil, withJournals(ctx, s.Run, err)
+		return nil, shared.WithJournals(ctx, s.Run, err)
 	}
-	if err := stillWorks(ctx, s, kubernetes); err != nil {
+	if err := shared.StillWorks(ctx, s, kubernetes); err != nil {
 		return nil, err
 	}
 	report := &AdoptReport{Changes: s.Changes(), Elapsed: time.Since(begun), Pause: a.Pause}

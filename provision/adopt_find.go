@@ -13,6 +13,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/operation/adoption"
 	"muster/provision/internal/step/oldetcd"
@@ -66,7 +67,7 @@ func FindEtcd(ctx context.Context, hosts *inventory.Cluster, o Options, server s
 	// The facts have the addresses of the host.
 	if err := s.Do(ctx, engine.EachHost("connect", engine.Connect), engine.EachHost("look", a.Look), missing,
 		engine.EachHost("facts", converge.ReadFactsWithoutBinaries)); err != nil {
-		return nil, withJournals(ctx, s.Run, err)
+		return nil, shared.WithJournals(ctx, s.Run, err)
 	}
 	byOthers := func(h inventory.Host) bool { return a.Old(h.Name).Installer != oldetcd.Kubeadm }
 	if topology == "" && !slices.ContainsFunc(hosts.Hosts, byOthers) {
@@ -283,7 +284,7 @@ func inspectOld(ctx context.Context, cluster *inventory.Cluster, o Options, a *a
 		return wrong
 	}
 	if err != nil {
-		return withJournals(ctx, a.Run, err)
+		return shared.WithJournals(ctx, a.Run, err)
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"muster/provision/base/clock"
 	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
@@ -35,12 +36,12 @@ func applySteps(o Options, s *converge.State) (read, decide, change []engine.Ste
 		s.Observer.ConnectMembers(ctx)
 		return s.Lock(ctx)
 	})
-	locked := append([]engine.Step{lock}, readSteps(s, "facts", converge.ReadFactsAndTimeDisk)...)
-	read, decide = []engine.Step{connectStep(s)}, []engine.Step{engine.Once("clear unformed", clearUnformed(o, s))}
+	locked := append([]engine.Step{lock}, shared.ReadSteps(s, "facts", converge.ReadFactsAndTimeDisk)...)
+	read, decide = []engine.Step{shared.ConnectStep(s)}, []engine.Step{engine.Once("clear unformed", clearUnformed(o, s))}
 	if o.Confirm == nil {
 		read = append(read, locked...)
 	} else {
-		read = append(read, readSteps(s, "look", converge.ReadFacts)...)
+		read = append(read, shared.ReadSteps(s, "look", converge.ReadFacts)...)
 		decide = slices.Concat(decide, planSteps(o, s), []engine.Step{engine.Once("confirm", s.Approval.Approve(o.Confirm))}, locked)
 	}
 	decide = append(decide, planSteps(o, s)...)
@@ -54,7 +55,7 @@ func applySteps(o Options, s *converge.State) (read, decide, change []engine.Ste
 
 // changeSteps carry out a plan, unless that changes the server.
 func changeSteps(s *converge.State) []engine.Step {
-	_, deliver := apiServerSteps(s)
+	_, deliver := shared.APIServerSteps(s)
 	steps := []engine.Step{
 		engine.Once("remember", beginCluster(s)),
 		engine.Once("certificates", func(ctx context.Context) error {
@@ -73,7 +74,7 @@ func changeSteps(s *converge.State) []engine.Step {
 			return err
 		}))
 	}
-	steps = append(steps, installSteps(s)...)
+	steps = append(steps, shared.InstallSteps(s)...)
 	steps = append(steps,
 		engine.EachHost("unit", converge.ExceptRolling(install.Unit)),
 		engine.Once("start", func(ctx context.Context) error {
@@ -94,7 +95,7 @@ func changeSteps(s *converge.State) []engine.Step {
 			if err := s.Members.AwaitReady(ctx); err != nil || !s.Members.Ready.Blocked {
 				return err
 			}
-			return liftSeal(ctx, s)
+			return shared.LiftSeal(ctx, s)
 		}),
 		engine.EachHost("backups", install.Backup),
 		engine.Once("members", s.Membership.ChangeMembers),
@@ -102,8 +103,9 @@ func changeSteps(s *converge.State) []engine.Step {
 		engine.Once("move data", s.Roller.MoveData),
 		engine.EachHost("tidy images", install.TidyImages),
 	)
-	restart := controlPlaneSteps(s, s.Kubernetes.UpdateControlPlane)
-	return slices.Concat(steps, deliver, restart, []engine.Step{engine.Once("kubeadm", s.Installer.ExcludeOldInstaller)}, backupSteps(s))
+	restart := shared.ControlPlaneSteps(s, s.Kubernetes.UpdateControlPlane)
+	return slices.Concat(steps, deliver, restart, []engine.Step{engine.Once("kubeadm", s.Installer.ExcludeOldInstaller)},
+		shared.BackupSteps(s))
 }
 
 // deliverBeforeRestarts gives the kube-apiservers their files before they have to connect again. While
@@ -231,12 +233,12 @@ func carryOut(ctx context.Context, o Options, s *converge.State) error {
 		err = s.Do(ctx, decide...)
 	}
 	if err != nil {
-		return withJournals(ctx, s.Run, err)
+		return shared.WithJournals(ctx, s.Run, err)
 	}
 	if resumes || s.Migration.ServerChange != nil {
 		return cmp.Or(changeServer(ctx, o, s), errServerChanged)
 	}
-	return withJournals(ctx, s.Run, s.Do(ctx, change...))
+	return shared.WithJournals(ctx, s.Run, s.Do(ctx, change...))
 }
 
 // applyPlan makes a plan, has it approved and carries it out.
@@ -272,19 +274,19 @@ func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, repla
 	}
 	if s.Ledger.RememberVerified(ctx) {
 		if err := s.Do(ctx, engine.Once("history/verified", failOnLostWrites(s))); err != nil {
-			return nil, s.Changes(), withJournals(ctx, s.Run, err)
+			return nil, s.Changes(), shared.WithJournals(ctx, s.Run, err)
 		}
 	}
 	s.Ledger.RememberKubernetes(ctx, s.Observer.Readings)
 	warnOfRivals(s)
 	warnOfClearSnapshots(s)
 	if err := endRestore(ctx, s); err != nil {
-		return nil, s.Changes(), withJournals(ctx, s.Run, err)
+		return nil, s.Changes(), shared.WithJournals(ctx, s.Run, err)
 	}
-	if err := stillWorks(ctx, s, kubernetes); err != nil {
+	if err := shared.StillWorks(ctx, s, kubernetes); err != nil {
 		return nil, s.Changes(), err
 	}
-	if err := incomplete(ctx, s); err != nil {
+	if err := shared.Incomplete(ctx, s); err != nil {
 		s.Baselines.Keep(ctx)
 		return nil, s.Changes(), err
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/phase"
@@ -23,14 +24,14 @@ func changeIsInterrupted(s *converge.State) bool {
 func changeServer(ctx context.Context, o Options, s *converge.State) error {
 	if s.Approval.Plan != nil {
 		if err := s.Do(ctx, engine.Once("distribute", s.Programs.DistributePlanned(s.Run))); err != nil {
-			return withJournals(ctx, s.Run, err)
+			return shared.WithJournals(ctx, s.Run, err)
 		}
 	}
 	if err := s.Planner.BeginAgain(); err != nil {
 		return err
 	}
 	o.AskKubernetes = false // the rest of apply does so
-	useClient(s)
+	shared.UseClient(s)
 	r := &recovery.Recovery{State: s, ChangesServer: true}
 	report, err := rebuild(ctx, time.Now(), o, RecoverOptions{Confirm: recovery.HasAllWrites}, r)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/step/datasource"
 	"muster/provision/internal/workstation"
@@ -51,7 +52,7 @@ func encryptWorkingCopy(ctx context.Context, s *converge.State, file string) {
 	if filepath.Ext(file) != ".db" || dir != s.Members.BackupDir("recover") && dir != s.Members.BackupDir("resumed") {
 		return
 	}
-	encryptKept(ctx, s, file)
+	shared.EncryptKept(ctx, s, file)
 }
 
 // encryptAdopted does the same for the snapshots of an adoption or its return that no run will go on with.
@@ -59,13 +60,7 @@ func encryptAdopted(ctx context.Context, s *converge.State) {
 	dir := s.Members.BackupDir("adopt")
 	names, _ := fs.Glob(os.DirFS(dir), "*.db") // the pattern is valid
 	for _, name := range names {
-		encryptKept(ctx, s, filepath.Join(dir, name))
-	}
-}
-
-func encryptKept(ctx context.Context, s *converge.State, file string) {
-	if _, err := snapshot.Encrypt(ctx, file, s.Cluster.Backup.EncryptTo()); err != nil {
-		s.Report(engine.Warning, "tidy", "", fmt.Sprintf("%s is not encrypted (%v); delete it when you no longer need it", file, err))
+		shared.EncryptKept(ctx, s, filepath.Join(dir, name))
 	}
 }
 

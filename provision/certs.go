@@ -10,6 +10,7 @@ import (
 	"muster/pki"
 	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/operation/rotation"
@@ -25,7 +26,7 @@ func renewalSteps(r *rotation.Rotation) []engine.Step {
 		}
 		return engine.Connect(ctx, h)
 	}, r.Omissions.WithoutFailed)
-	steps := append([]engine.Step{connect, engine.Once("lock", r.Lock)}, readSteps(r.State, "facts", converge.ReadFacts)...)
+	steps := append([]engine.Step{connect, engine.Once("lock", r.Lock)}, shared.ReadSteps(r.State, "facts", converge.ReadFacts)...)
 	return append(steps, engine.Once("preflight", func(ctx context.Context) error {
 		if err := leaveOutLost(ctx, r.State); err != nil {
 			return err
@@ -40,7 +41,7 @@ func renewalSteps(r *rotation.Rotation) []engine.Step {
 // openSteps is how a replacement of the CA begins. It needs every host: a member that misses a phase
 // is cut off from the others.
 func openSteps(r *rotation.Rotation) []engine.Step {
-	look, _ := apiServerSteps(r.State)
+	look, _ := shared.APIServerSteps(r.State)
 	steps := append([]engine.Step{
 		engine.EachHost("connect", engine.Connect),
 		engine.Once("lock", r.Lock),
@@ -57,8 +58,8 @@ func openSteps(r *rotation.Rotation) []engine.Step {
 // leaveOutLost lets expired certificates be renewed, and a CA without a key be replaced, although
 // members are lost: replace needs valid certificates, and installs them on those hosts.
 func leaveOutLost(ctx context.Context, s *converge.State) error {
-	seen := findCauses(ctx, s).Evidence
-	if err := refuseOtherCluster(s); err != nil {
+	seen := shared.FindCauses(ctx, s).Evidence
+	if err := shared.RefuseOtherCluster(s); err != nil {
 		return err
 	}
 	hasKey, _ := s.PKI.HasKey()
@@ -213,7 +214,7 @@ func RotateSharedCA(ctx context.Context, clusters []*inventory.Cluster, options 
 func rotate(ctx context.Context, cluster *inventory.Cluster, o Options, until pki.Phase, follows bool) (*CertificateReport, error) {
 	return certificates(ctx, "certs rotate-ca", cluster, o, func(r *rotation.Rotation, kubernetes *kube.Service) error {
 		r.Follows, r.Prepared = follows, o.Prepared
-		start := engine.Once("new CA", noting(r.State, kubernetes, r.StartRotation))
+		start := engine.Once("new CA", shared.Noting(r.State, kubernetes, r.StartRotation))
 		if err := r.Do(ctx, append(openSteps(r), engine.Once("new CA", r.CheckShared(until)), start)...); err != nil {
 			return err
 		}
@@ -256,11 +257,11 @@ func rotate(ctx context.Context, cluster *inventory.Cluster, o Options, until pk
 // clientSteps give the kube-apiservers the files of a phase. With expired certificates, none can become
 // ready before all of its stores have new ones.
 func clientSteps(r *rotation.Rotation, phase pki.Phase) []engine.Step {
-	_, deliver := apiServerSteps(r.State)
+	_, deliver := shared.APIServerSteps(r.State)
 	if r.HasExpired() && (phase == pki.Trusting || phase == pki.Issuing && len(r.Cluster.Siblings()) > 0) {
 		return deliver
 	}
-	return append(deliver, controlPlaneSteps(r.State, r.Kubernetes.ControlPlane().LoadCA)...)
+	return append(deliver, shared.ControlPlaneSteps(r.State, r.Kubernetes.ControlPlane().LoadCA)...)
 }
 
 // certificates runs an operation on certificates.
@@ -277,12 +278,12 @@ func certificates(
 	r := &rotation.Rotation{State: s}
 	var kubernetes kube.Service
 	if err := do(r, &kubernetes); err != nil {
-		return nil, withJournals(ctx, r.Run, err)
+		return nil, shared.WithJournals(ctx, r.Run, err)
 	}
-	if err := stillWorks(ctx, s, kubernetes); err != nil {
+	if err := shared.StillWorks(ctx, s, kubernetes); err != nil {
 		return nil, err
 	}
-	if err := incomplete(ctx, s); err != nil {
+	if err := shared.Incomplete(ctx, s); err != nil {
 		return nil, err
 	}
 	rotation, err := r.PKI.Rotation(ctx)

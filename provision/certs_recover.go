@@ -14,6 +14,7 @@ import (
 	"muster/pki/pemfile"
 	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/desired"
 	"muster/provision/internal/operation/rotation"
@@ -43,7 +44,7 @@ func RecoverCertificates(ctx context.Context, cluster *inventory.Cluster, o Opti
 	defer finish(r, o)
 	unreachable := reach(ctx, r.Run)
 	if err := someReached(r.Run, unreachable); err != nil {
-		return nil, withJournals(ctx, r.Run, err)
+		return nil, shared.WithJournals(ctx, r.Run, err)
 	}
 	tellUnreached(r.Run, unreachable)
 	files := make([]map[string][]byte, len(r.Hosts))

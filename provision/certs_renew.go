@@ -9,6 +9,7 @@ import (
 
 	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/operation/rotation"
 	"muster/provision/internal/step/apiserver"
@@ -76,9 +77,9 @@ func runRenewal(ctx context.Context, cluster *inventory.Cluster, o Options, whic
 		unreachable, err = nil, renew(ctx, r, which)
 	}
 	if err != nil {
-		return nil, withJournals(ctx, r.Run, err)
+		return nil, shared.WithJournals(ctx, r.Run, err)
 	}
-	if err := incomplete(ctx, s); err != nil {
+	if err := shared.Incomplete(ctx, s); err != nil {
 		return nil, err
 	}
 	if !o.ByHand {
@@ -93,7 +94,7 @@ func runRenewal(ctx context.Context, cluster *inventory.Cluster, o Options, whic
 			return firstLook(ctx, s, watch, unreachable, due)
 		}))
 	}
-	return &CertificateReport{Changes: r.Changes(), Elapsed: time.Since(begun), Phase: phase.Phase}, withJournals(ctx, r.Run, err)
+	return &CertificateReport{Changes: r.Changes(), Elapsed: time.Since(begun), Phase: phase.Phase}, shared.WithJournals(ctx, r.Run, err)
 }
 
 // glance connects to the hosts and reads them. It returns, in their order, why that has failed.
@@ -127,9 +128,9 @@ func firstLook(ctx context.Context, s *converge.State, watch *dailyJob, unreacha
 
 func renew(ctx context.Context, r *rotation.Rotation, which Renewal) error {
 	var kubernetes kube.Service
-	_, deliver := apiServerSteps(r.State)
+	_, deliver := shared.APIServerSteps(r.State)
 	steps := append(renewalSteps(r),
-		engine.Once("certificates", noting(r.State, &kubernetes, r.RenewCertificates(which.dueIn(r.Cluster)))),
+		engine.Once("certificates", shared.Noting(r.State, &kubernetes, r.RenewCertificates(which.dueIn(r.Cluster)))),
 		engine.Once("take up", r.RollCertificates),
 		engine.Once("ready", r.Members.AwaitReady),
 		engine.Once("verify", r.Verifier.Verify))
@@ -141,7 +142,7 @@ func renew(ctx context.Context, r *rotation.Rotation, which Renewal) error {
 	}
 	presentNewCertificate(ctx, r.State)
 	r.Ledger.RememberKubernetes(ctx, r.Observer.Readings)
-	if err := stillWorks(ctx, r.State, kubernetes); err != nil {
+	if err := shared.StillWorks(ctx, r.State, kubernetes); err != nil {
 		return err
 	}
 	if r.Omissions.Incomplete() == nil {

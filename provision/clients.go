@@ -7,6 +7,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/etcd/connpool"
 	"muster/provision/inventory"
 )
@@ -22,7 +23,7 @@ func WithClients(ctx context.Context, cluster *inventory.Cluster, o Options, do 
 	}
 	defer finish(r, o)
 	if err := someReached(r.Run, unreachable); err != nil {
-		return withJournals(ctx, r.Run, err)
+		return shared.WithJournals(ctx, r.Run, err)
 	}
 	c, err := r.Members.NewClients()
 	if err != nil {

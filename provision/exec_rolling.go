@@ -12,6 +12,7 @@ import (
 
 	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
@@ -71,7 +72,7 @@ func ExecRolling(ctx context.Context, cluster *inventory.Cluster, o Options, exe
 		return ErrDeclined
 	}
 	if err != nil {
-		return &RollingError{Err: withJournals(ctx, r.all[0].Run, err), Remaining: engine.Names(r.left)}
+		return &RollingError{Err: shared.WithJournals(ctx, r.all[0].Run, err), Remaining: engine.Names(r.left)}
 	}
 	return nil
 }
@@ -198,7 +199,7 @@ func (r *rolling) confirmPauses(ctx context.Context) error {
 		if s.Observer.Findings = s.Observer.Readings.Findings; voters > fragile || r.how.ConfirmPause == nil {
 			continue
 		}
-		if err := refuseOtherCluster(s); err != nil {
+		if err := shared.RefuseOtherCluster(s); err != nil {
 			return err
 		}
 		if ok, err := r.how.ConfirmPause(s.Cluster.Name, voters); err != nil {
@@ -284,7 +285,7 @@ func (r *rolling) prepare(ctx context.Context, machine *engine.Host) (kube.Worki
 	seats := r.membersOn(machine)
 	for _, one := range seats {
 		one.Observer.Findings = one.Observer.ReadCluster(ctx, converge.ReadOptions{Fitness: true, SkipDataSources: true}).Findings
-		if err := refuseOtherCluster(one.State); err != nil {
+		if err := shared.RefuseOtherCluster(one.State); err != nil {
 			return kube.Working{}, err
 		}
 		reboot := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Reboot, Names: []string{one.host.Name}},

@@ -9,10 +9,9 @@ import (
 	"muster/pki"
 	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/collector"
+	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
-	"muster/provision/internal/host/planning"
 	"muster/provision/internal/step/preflight"
 )
 
@@ -58,29 +57,10 @@ func findingsOf(all diagnosis.Findings) []Finding {
 	return found
 }
 
-// findCauses gives an operation the diagnosis of the cluster. The facts of the hosts must be known.
-// Only a replacement depends on a comparison of the keys.
-func findCauses(ctx context.Context, s *converge.State) *collector.Result {
-	found := &collector.Result{}
-	begun := slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool {
-		// A member that has joined proves a cluster, even if its run ended before it recorded the IDs.
-		bootstrap, _ := planning.BootstrapOf(h.Facts.Files[h.Unit().Path].Text)
-		return bootstrap.State == "existing" || h.Facts.Record.ClusterID != "" || h.Facts.MemberFile != "" && !wasInstalled(h) || h.Facts.Restoring.Snapshot != ""
-	})
-	if begun || neverInstalled(s) { // otherwise the first apply was interrupted
-		found = s.Observer.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, Compare: len(s.Replaces) > 0})
-	}
-	if err := found.Ledger.Err(); err != nil && begun {
-		s.Report(engine.Warning, "survey", "", err.Error()+", so it is unknown whether the members were rolled back")
-	}
-	s.Observer.Findings = found.Findings
-	return found
-}
-
 // withFindingFix gives a refusal the fix that status names.
 func withFindingFix(s *converge.State, err error) error {
 	f, found := s.Observer.Findings.Before(diagnosis.Verb(s.Operation), len(s.Replaces) > 0)
-	if err == nil || !found || neverInstalled(s) || errors.Is(err, pki.ErrOutdated) {
+	if err == nil || !found || shared.NeverInstalled(s) || errors.Is(err, pki.ErrOutdated) {
 		return err
 	}
 	var refused *preflight.Error
@@ -88,17 +68,6 @@ func withFindingFix(s *converge.State, err error) error {
 		return hint.Add(err, f.Remedy)
 	}
 	return hint.Add(err, f.Where+": "+f.What+"; "+f.Remedy)
-}
-
-// refuseOtherCluster stops an operation whose inventory does not describe the cluster on its hosts.
-func refuseOtherCluster(s *converge.State) error {
-	found := &preflight.Error{}
-	for _, f := range s.Observer.Findings.Having(diagnosis.WrongHosts) {
-		if f.Blocks {
-			found.AddFinding(f)
-		}
-	}
-	return found.OrNil()
 }
 
 // failOnLostWrites observes the members again after their start, and fails if they lack writes or cannot be asked.

@@ -11,6 +11,7 @@ import (
 
 	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/hostdata"
@@ -124,7 +125,7 @@ func findDamaged(ctx context.Context, cluster *inventory.Cluster, o Options) (st
 	}
 	defer finish(s, o)
 	if err := someReached(s.Run, unreachable); err != nil {
-		return "", withJournals(ctx, s.Run, err)
+		return "", shared.WithJournals(ctx, s.Run, err)
 	}
 	seen := s.Observer.ReadCluster(ctx, converge.ReadOptions{Unreachable: unreachable, Compare: true})
 	found := seen.Findings

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/desired"
 	"muster/provision/internal/host/journal"
@@ -45,7 +46,7 @@ func Logs(ctx context.Context, cluster *inventory.Cluster, o Options, logs LogOp
 	defer finish(r, o)
 	unreachable := reach(ctx, r.Run)
 	if err := someReached(r.Run, unreachable); err != nil {
-		return withJournals(ctx, r.Run, err)
+		return shared.WithJournals(ctx, r.Run, err)
 	}
 	reading, stop := context.WithCancel(ctx)
 	defer stop()

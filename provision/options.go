@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"muster/pki"
+	"muster/provision/archive"
+	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
@@ -111,6 +113,13 @@ func (o Options) readyTimeout(cluster *inventory.Cluster) time.Duration {
 	default:
 		return DefaultReadyTimeout
 	}
+}
+
+func (o Options) guards(cluster *inventory.Cluster) shared.Guards {
+	withBackup := func(ctx context.Context, do func(archive.Reader) error) error {
+		return withArchiveOf(ctx, cluster, o, ArchivePlace(cluster), do)
+	}
+	return shared.Guards{AllowDowngrade: o.AllowDowngrade, WithBackup: withBackup}
 }
 
 type nobody struct{}

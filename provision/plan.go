@@ -12,6 +12,7 @@ import (
 	"muster/provision/hint"
 	"muster/provision/internal/catalog"
 	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
@@ -35,7 +36,7 @@ func planSteps(o Options, s *converge.State) []engine.Step {
 	return []engine.Step{
 		engine.Once("survey", func(ctx context.Context) error {
 			s.Members.Former = nil
-			seen = findCauses(ctx, s)
+			seen = shared.FindCauses(ctx, s)
 			moves := len(s.Replaces) == 0 && seen.Original.Present() && seen.Original.OrZero().Moves
 			if o.NewCluster && (moves || wasVerified(s, seen)) {
 				return engine.Local(hint.Add(fmt.Errorf("%w: cluster %s exists", ErrNotNew, s.Cluster.Name),
@@ -44,7 +45,7 @@ func planSteps(o Options, s *converge.State) []engine.Step {
 			if moves {
 				return surveyMove(ctx, s, seen)
 			}
-			if err := refuseOtherCluster(s); err != nil {
+			if err := shared.RefuseOtherCluster(s); err != nil {
 				return withFindingFix(s, err)
 			}
 			return withFindingFix(s, s.Surveyor.SurveyFit(ctx))
@@ -53,7 +54,7 @@ func planSteps(o Options, s *converge.State) []engine.Step {
 			if err := s.Checks.Preflight(ctx); err != nil {
 				return withFindingFix(s, err)
 			}
-			if installed, err = checkReleases(ctx, s, o); err != nil {
+			if installed, err = shared.CheckReleases(ctx, s, o.guards(s.Cluster)); err != nil {
 				return err
 			}
 			return checkBackupOwner(ctx, s, seen)
@@ -65,7 +66,7 @@ func planSteps(o Options, s *converge.State) []engine.Step {
 				return engine.Errors{{Step: "preflight", Err: withFindingFix(s, err)}}
 			}
 			if err == nil {
-				err = foreseeRetention(ctx, s, o)
+				err = shared.ForeseeRetention(ctx, s, o.guards(s.Cluster))
 				s.Approval.Plan.Overview, s.Approval.Plan.Risks = overview(ctx, s, installed), s.Risks.OfPlan()
 			}
 			return err
@@ -85,25 +86,25 @@ func Plan(ctx context.Context, cluster *inventory.Cluster, o Options) (*plan.Pla
 		return nil, err
 	}
 	defer finish(s, o)
-	steps := append([]engine.Step{connectStep(s)}, readSteps(s, "look", converge.ReadFacts)...)
+	steps := append([]engine.Step{shared.ConnectStep(s)}, shared.ReadSteps(s, "look", converge.ReadFacts)...)
 	if err := s.Do(ctx, steps...); err != nil {
-		return nil, withJournals(ctx, s.Run, err)
+		return nil, shared.WithJournals(ctx, s.Run, err)
 	}
 	if hosts := unformed(ctx, s); len(hosts) > 0 {
 		return planClearing(s, hosts), nil
 	}
 	if err := s.Do(ctx, planSteps(o, s)...); err != nil {
-		return nil, withJournals(ctx, s.Run, err)
+		return nil, shared.WithJournals(ctx, s.Run, err)
 	}
 	if s.Migration.ServerChange != nil { // an old checkout must not pass for an ordinary change
 		if err := s.Do(ctx, engine.Once("permit", s.Migration.PermitServerChange)); err != nil {
-			return nil, withJournals(ctx, s.Run, err)
+			return nil, shared.WithJournals(ctx, s.Run, err)
 		}
 	}
 	if f, sick := s.Observer.Findings.Having(diagnosis.Unexplained).First(); sick {
 		s.Report(engine.Warning, "plan", "", f.Where+": "+f.What+"; "+f.Remedy)
 	}
-	return s.Approval.Plan, incomplete(ctx, s)
+	return s.Approval.Plan, shared.Incomplete(ctx, s)
 }
 
 // overview describes the plan of an operation whose hosts have been compared. installed has the release of
@@ -114,7 +115,7 @@ func overview(ctx context.Context, s *converge.State, installed map[string]strin
 	for _, h := range s.Hosts {
 		view := s.Observer.Roster.Views[h.Name]
 		switch restarts := planning.Restarts(h.Planned); {
-		case !wasInstalled(h):
+		case !shared.WasInstalled(h):
 			o.NewHosts = append(o.NewHosts, h.Name)
 		case restarts && view.Leader != 0 && view.Leader == view.MemberID:
 			leader = []string{h.Name + " (leader)"}
@@ -211,17 +212,10 @@ func wasVerified(s *converge.State, seen *collector.Result) bool {
 
 func lacksIDs(h *engine.Host) bool { return h.Facts.Record.ClusterID == "" }
 
-// neverInstalled reports whether no host has, or is known to have had, a member.
-func neverInstalled(s *converge.State) bool {
-	return len(s.Replaces)+len(s.Members.Former) == 0 && !slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool {
-		return h.Facts.Data == actual.DataFilled || h.Facts.Unit.Running() || h.Facts.Record.ClusterID != ""
-	})
-}
-
 // refuseExisted refuses to create a cluster of which the workstation or the backup place shows
 // that it existed: its clients would take the empty one for it.
 func refuseExisted(o Options, s *converge.State, seen *collector.Result) error {
-	if o.NewCluster || !neverInstalled(s) {
+	if o.NewCluster || !shared.NeverInstalled(s) {
 		return nil
 	}
 	f, existed := seen.Findings.Having(diagnosis.Existed).First()
@@ -256,7 +250,7 @@ func refuseExisted(o Options, s *converge.State, seen *collector.Result) error {
 func refuseCertified(s *converge.State, seen *collector.Result) error {
 	members := workstation.UnlistedCertificates(s.Cluster)
 	// A first apply that was interrupted has left records on the hosts.
-	resumes := slices.ContainsFunc(s.Hosts, wasInstalled)
+	resumes := slices.ContainsFunc(s.Hosts, shared.WasInstalled)
 	if len(members) == 0 || resumes || !seen.OwnLedger().Deleted.IsZero() || s.Copy.Is {
 		return nil
 	}
@@ -283,7 +277,7 @@ func warnOfReset(s *converge.State, all catalog.Catalog) {
 // beginCluster ends the ledger's entry before a new cluster is created, and chooses its token.
 func beginCluster(s *converge.State) func(context.Context) error {
 	return func(context.Context) error {
-		if !neverInstalled(s) {
+		if !shared.NeverInstalled(s) {
 			return nil
 		}
 		s.Ledger.ForgetCluster()

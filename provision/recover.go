@@ -4,16 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"slices"
 	"time"
 
 	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/operation/recovery"
 	"muster/provision/internal/operation/restore"
 	"muster/provision/internal/step/preflight"
-	"muster/provision/internal/step/service"
 	"muster/provision/inventory"
 )
 
@@ -43,22 +41,22 @@ func Recover(ctx context.Context, cluster *inventory.Cluster, o Options, how Rec
 		return nil, err
 	}
 	defer finish(s, o)
-	useClient(s)
+	shared.UseClient(s)
 	return rebuild(ctx, begun, o, how, &recovery.Recovery{State: s, From: how.From})
 }
 
 // rebuild stops the members, and restores the most complete data that they have.
 func rebuild(ctx context.Context, begun time.Time, o Options, how RecoverOptions, r *recovery.Recovery) (_ *RestoreReport, err error) {
 	s, cluster, operation := r.State, r.Cluster, r.Operation
-	var stopped stoppedMembers
+	var stopped shared.StoppedMembers
 	if err := saveCopy(ctx, o, how, r, &stopped); errors.Is(err, ErrDeclined) {
 		return nil, ErrDeclined
 	} else if err != nil {
-		failure := withJournals(ctx, s.Run, err)
+		failure := shared.WithJournals(ctx, s.Run, err)
 		if f := new(Failure); errors.As(failure, &f) {
 			f.Operation = operation
 		}
-		stopped.startAgain(ctx, s)
+		stopped.StartAgain(ctx, s)
 		return nil, failure
 	}
 	agreed := func(restore.Loss) (bool, error) { return true, nil }
@@ -77,14 +75,14 @@ func rebuild(ctx context.Context, begun time.Time, o Options, how RecoverOptions
 		report, err = runRestore(ctx, begun, o, next, restoring)
 	}
 	if err != nil {
-		stopped.startAgain(ctx, s)
+		stopped.StartAgain(ctx, s)
 	}
 	return report, err
 }
 
 // saveCopy stops the members, and makes a snapshot of the most complete data.
-func saveCopy(ctx context.Context, o Options, how RecoverOptions, r *recovery.Recovery, stopped *stoppedMembers) (err error) {
-	lock, examine := lockSteps(r.State), engine.Once("quorum", r.RefuseQuorum)
+func saveCopy(ctx context.Context, o Options, how RecoverOptions, r *recovery.Recovery, stopped *shared.StoppedMembers) (err error) {
+	lock, examine := shared.LockSteps(r.State), engine.Once("quorum", r.RefuseQuorum)
 	if r.ChangesServer { // apply has locked the hosts
 		lock, examine = nil, engine.Once("preflight", r.PrepareChange)
 	}
@@ -94,7 +92,7 @@ func saveCopy(ctx context.Context, o Options, how RecoverOptions, r *recovery.Re
 			if err := preflight.Outdated(r.Run, r.PKI); err != nil {
 				return err
 			}
-			if _, err := checkReleases(ctx, r.State, o); err != nil {
+			if _, err := shared.CheckReleases(ctx, r.State, o.guards(r.Cluster)); err != nil {
 				return err
 			}
 			return r.Resume(ctx)
@@ -103,7 +101,7 @@ func saveCopy(ctx context.Context, o Options, how RecoverOptions, r *recovery.Re
 	if err != nil || r.Resumed {
 		return err
 	}
-	defer tidy(ctx, r.State, r.Tidy) // also when the operator declines or is interrupted
+	defer shared.Tidy(ctx, r.State, r.Tidy) // also when the operator declines or is interrupted
 	err = r.Do(ctx,
 		examine,
 		engine.Once("preflight", (&restore.Restore{State: r.State, CAKeyLost: how.NewCA}).CheckCAKey),
@@ -114,7 +112,7 @@ func saveCopy(ctx context.Context, o Options, how RecoverOptions, r *recovery.Re
 			if err := r.Servers.FindPrograms(ctx); err != nil {
 				return err
 			}
-			return cmp.Or(foreseeOtherServer(ctx, r.State), foreseeRetention(ctx, r.State, o))
+			return cmp.Or(shared.ForeseeOtherServer(ctx, r.State), shared.ForeseeRetention(ctx, r.State, o.guards(r.Cluster)))
 		}),
 		engine.EachHost("inspect", r.Inspect),
 		engine.Once("confirm", r.Choose(how.Confirm)),
@@ -123,46 +121,14 @@ func saveCopy(ctx context.Context, o Options, how RecoverOptions, r *recovery.Re
 		return err
 	}
 	r.Operation = "restore" // so its hooks run before the members stop
-	stopped.hosts = r.Only(func(h *engine.Host) bool { return h.Facts.MemberRuns() })
-	stopped.served = r.Observer.Readings.Serves()
+	stopped.Hosts = r.Only(func(h *engine.Host) bool { return h.Facts.MemberRuns() })
+	stopped.Served = r.Observer.Readings.Serves()
 	err = r.Do(ctx, engine.Once("stop", r.Stop))
 	if r.File != "" && !r.ChangesServer { // Stop has saved data that was only in memory, and those members cannot start again
-		stopped.hosts = nil
+		stopped.Hosts = nil
 	}
 	if err != nil {
 		return err
 	}
 	return r.Do(ctx, engine.Once("save", r.Save))
-}
-
-// stoppedMembers are those that ran before a recovery. If they served, it has also blocked their writes.
-type stoppedMembers struct {
-	hosts  []*engine.Host
-	served bool
-}
-
-// startAgain undoes the stop after a failure, unless the switch has begun. It also works after the operator has interrupted.
-func (m stoppedMembers) startAgain(ctx context.Context, s *converge.State) {
-	if len(m.hosts) == 0 {
-		return
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.Members.Ready.Timeout)
-	defer cancel()
-	// The record of the switch may have reached a host although its write has failed.
-	err := s.On(s.Hosts, func(h *engine.Host) error { return converge.ReadFactsWithoutBinaries(ctx, h) })
-	if err != nil || slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return h.Facts.Restoring.Recovers }) {
-		return
-	}
-	down := slices.DeleteFunc(m.hosts, func(h *engine.Host) bool { return h.Facts.MemberRuns() })
-	if len(down) == 0 {
-		return
-	}
-	s.Report(engine.Note, "stop", "", "no data was replaced; starting the members again")
-	err = s.On(down, func(h *engine.Host) error { return service.Start(ctx, h) })
-	if err == nil && m.served {
-		err = liftSeal(ctx, s)
-	}
-	if err != nil {
-		s.Report(engine.Warning, "stop", "", fmt.Sprintf("the members may still be stopped, or refuse writes (%v); run muster status", err))
-	}
 }

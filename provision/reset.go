@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
@@ -59,7 +60,7 @@ func (o ResetOptions) tellKept(r *removal.Removal) {
 // resetSteps returns what Reset does, in order.
 func resetSteps(o ResetOptions, last *lastSave) []engine.Step {
 	r := last.Removal
-	look, _ := apiServerSteps(r.State)
+	look, _ := shared.APIServerSteps(r.State)
 	steps := append([]engine.Step{
 		engine.EachHost("connect", engine.Connect),
 		engine.Once("lock", r.Lock),
@@ -128,7 +129,7 @@ func Reset(ctx context.Context, cluster *inventory.Cluster, o Options, reset Res
 		if errors.Is(err, ErrDeclined) {
 			return 0, ErrDeclined
 		}
-		return r.Changes(), withJournals(ctx, r.Run, err)
+		return r.Changes(), shared.WithJournals(ctx, r.Run, err)
 	}
 	reset.tellKept(r)
 	if last.file != "" && reset.Saved != nil {
@@ -181,14 +182,14 @@ func Remove(ctx context.Context, cluster *inventory.Cluster, o Options, host str
 				m := s.Observer.Readings.Of(f.Where).Facts.OrZero().Mismatch
 				return m != nil && m.Copy
 			})
-			return refuseOtherCluster(s)
+			return shared.RefuseOtherCluster(s)
 		}),
 		engine.Once("look", r.Look),
 		engine.Once("survey", r.AskMembers),
 		engine.Once("check", r.CheckLeaving(host)),
 		engine.Once("permit", r.AnnounceRemove),
 		engine.Once("confirm", r.Confirm(reset.Confirm)),
-		engine.Once("leave", noting(s, &kubernetes, r.Leave(host))),
+		engine.Once("leave", shared.Noting(s, &kubernetes, r.Leave(host))),
 		engine.EachHost("backups/remove", removal.RemoveBackup),
 		engine.EachHost("stop", removal.StopMember),
 		engine.EachHost("files/remove", r.RemoveFiles),
@@ -200,12 +201,12 @@ func Remove(ctx context.Context, cluster *inventory.Cluster, o Options, host str
 		if errors.Is(err, ErrDeclined) {
 			return 0, ErrDeclined
 		}
-		return r.Changes(), withJournals(ctx, r.Run, err)
+		return r.Changes(), shared.WithJournals(ctx, r.Run, err)
 	}
 	reset.tellKept(r)
 	s.Ledger.UpdateMembers(func(e *workstation.Ledger) {
 		e.SetMembers(slices.DeleteFunc(slices.Clone(e.Members), func(m workstation.Member) bool { return m.Name == host }))
 	})
 	s.Ledger.RememberFormer(ctx)
-	return r.Changes(), stillWorks(ctx, s, kubernetes)
+	return r.Changes(), shared.StillWorks(ctx, s, kubernetes)
 }

@@ -11,6 +11,7 @@ import (
 	"muster/provision/base/plural"
 	"muster/provision/base/scratch"
 	"muster/provision/hint"
+	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/actual"
@@ -32,7 +33,7 @@ type lastSave struct {
 	*removal.Removal
 	tools datasource.Reader
 	// stopped and sealed are what it has done to the members.
-	stopped stoppedMembers
+	stopped shared.StoppedMembers
 	sealed  bool
 	// file is empty if nothing was saved.
 	file string
@@ -125,7 +126,7 @@ func (l *lastSave) save(ctx context.Context) error {
 	if !slices.ContainsFunc(l.Hosts, removal.HasStoredData) {
 		return errors.New("the members have their data only in memory, and have no leader")
 	}
-	l.stopped.hosts = l.Only(func(h *engine.Host) bool { return h.Facts.MemberRuns() })
+	l.stopped.Hosts = l.Only(func(h *engine.Host) bool { return h.Facts.MemberRuns() })
 	if err := l.On(l.Hosts, func(h *engine.Host) error { return service.Stop(ctx, h) }); err != nil {
 		return err
 	}
@@ -173,13 +174,13 @@ func (l *lastSave) note(saved *snapshot.Saved) {
 
 // resume lets the cluster serve again, also after the operator has interrupted.
 func (l *lastSave) resume(ctx context.Context) {
-	l.stopped.startAgain(ctx, l.State)
+	l.stopped.StartAgain(ctx, l.State)
 	if !l.sealed {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), l.Members.Ready.Timeout)
 	defer cancel()
-	if err := liftSeal(ctx, l.State); err != nil {
+	if err := shared.LiftSeal(ctx, l.State); err != nil {
 		l.Report(engine.Warning, "save", "", fmt.Sprintf("writes may still be blocked (%v); run muster status", err))
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/operation/restore"
@@ -76,7 +77,7 @@ func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *C
 			if err := s.Preflight(ctx); err != nil || s.Recovers { // recover has checked the releases before it stopped the members
 				return err
 			}
-			_, err := checkReleases(ctx, s.State, o)
+			_, err := shared.CheckReleases(ctx, s.State, o.guards(s.Cluster))
 			return err
 		}),
 		engine.Once("examine", s.FindPresent),
@@ -95,12 +96,12 @@ func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *C
 			if s.Recovers || !s.Begins() { // the operator has agreed before the members stopped
 				return nil
 			}
-			return cmp.Or(foreseeOtherServer(ctx, s.State), foreseeRetention(ctx, s.State, o))
+			return cmp.Or(shared.ForeseeOtherServer(ctx, s.State), shared.ForeseeRetention(ctx, s.State, o.guards(s.Cluster)))
 		}),
 		engine.Once("confirm", s.Confirm(how.Confirm)),
-		engine.Once("certificates", noting(s.State, &kubernetes, s.MakeCertificates)),
+		engine.Once("certificates", shared.Noting(s.State, &kubernetes, s.MakeCertificates)),
 	}
-	steps = append(steps, installSteps(s.State,
+	steps = append(steps, shared.InstallSteps(s.State,
 		engine.Once("save", s.SaveUnserved),
 		engine.Once("revision", s.RaiseAboveKnown),
 		engine.Once("distribute", s.Distribute),
@@ -135,15 +136,7 @@ func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *C
 		s.LogWayBack()
 		return ctx.Err()
 	})
-	return append(append(steps, backupSteps(s.State)...), keep, engine.EachHost("tidy", s.Tidy))
-}
-
-// foreseeOtherServer keeps an old checkout from changing the server of hosts with data, in passing.
-func foreseeOtherServer(ctx context.Context, s *converge.State) error {
-	if err := s.Migration.FindServerChange(ctx); err != nil {
-		return err
-	}
-	return s.Migration.ForeseeServerChange()
+	return append(append(steps, shared.BackupSteps(s.State)...), keep, engine.EachHost("tidy", s.Tidy))
 }
 
 // dropCachesStep restarts the control plane. A component that fails must not leave the restore unfinished.
@@ -236,8 +229,8 @@ func Restore(ctx context.Context, cluster *inventory.Cluster, o Options, how Res
 		return nil, err
 	}
 	defer finish(s.State, o)
-	if err := s.Do(ctx, lockSteps(s.State)...); err != nil {
-		return nil, withJournals(ctx, s.Run, err)
+	if err := s.Do(ctx, shared.LockSteps(s.State)...); err != nil {
+		return nil, shared.WithJournals(ctx, s.Run, err)
 	}
 	return runRestore(ctx, begun, o, how, s)
 }
@@ -253,14 +246,14 @@ func readSource(ctx context.Context, cluster *inventory.Cluster, o Options, how 
 }
 
 func runRestore(ctx context.Context, begun time.Time, o Options, how RestoreOptions, s *restore.Restore) (*RestoreReport, error) {
-	defer tidy(ctx, s.State, s.TidyTools)
-	useClient(s.State)
+	defer shared.Tidy(ctx, s.State, s.TidyTools)
+	shared.UseClient(s.State)
 	var restarts ControlPlane
 	if err := s.Do(ctx, restoreSteps(s, o, how, &restarts)...); err != nil {
 		if errors.Is(err, ErrDeclined) {
 			return nil, ErrDeclined
 		}
-		failure := withJournals(ctx, s.Run, err)
+		failure := shared.WithJournals(ctx, s.Run, err)
 		if ctx.Err() == nil {
 			_ = s.SaveReplaced(ctx) // the next run tries again
 		}

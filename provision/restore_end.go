@@ -9,6 +9,7 @@ import (
 
 	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/actual"
@@ -16,7 +17,6 @@ import (
 	"muster/provision/internal/host/phase"
 	"muster/provision/internal/operation/restore"
 	"muster/provision/internal/step/kube"
-	"muster/provision/internal/step/membership"
 	"muster/provision/internal/step/switchover"
 	"muster/provision/inventory"
 	"muster/provision/plan"
@@ -40,7 +40,7 @@ func endRestore(ctx context.Context, s *converge.State) error {
 		return nil
 	}
 	r := &restore.Restore{State: s}
-	defer tidy(ctx, s, r.TidyTools)
+	defer shared.Tidy(ctx, s, r.TidyTools)
 	var restarts ControlPlane
 	return s.Do(ctx,
 		engine.EachHost("look", converge.ReadFacts),
@@ -102,7 +102,7 @@ func AbortRestore(ctx context.Context, cluster *inventory.Cluster, o Options) (*
 		return nil, err
 	}
 	defer finish(s, o)
-	useClient(s)
+	shared.UseClient(s)
 	a := &restore.Abort{State: s}
 	report := &AbortReport{}
 	err = s.Do(ctx,
@@ -128,7 +128,7 @@ func AbortRestore(ctx context.Context, cluster *inventory.Cluster, o Options) (*
 		)
 	}
 	if err != nil {
-		return nil, withJournals(ctx, s.Run, err)
+		return nil, shared.WithJournals(ctx, s.Run, err)
 	}
 	report.Changes, report.Elapsed = s.Changes(), time.Since(begun)
 	if report.Status != nil {
@@ -163,7 +163,7 @@ func awaitOld(ctx context.Context, a *restore.Abort, report *AbortReport) error 
 	s.Members.Ready.Blocked = mayBeSealed
 	err := s.Members.AwaitReady(ctx)
 	if err == nil && mayBeSealed {
-		err = liftSeal(ctx, s)
+		err = shared.LiftSeal(ctx, s)
 	}
 	if err == nil {
 		err = s.Verifier.Verify(ctx)
@@ -176,15 +176,4 @@ func awaitOld(ctx context.Context, a *restore.Abort, report *AbortReport) error 
 	status := verified(ctx, s)
 	report.Status = &status
 	return nil
-}
-
-// liftSeal allows the writes that a recovery has blocked.
-func liftSeal(ctx context.Context, s *converge.State) error {
-	c, err := s.Members.NewClients()
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	s.Members.Ready.Blocked = false
-	return membership.AllowWrites(ctx, c, s.Hosts...)
 }

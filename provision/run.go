@@ -8,6 +8,7 @@ import (
 	"muster/pki"
 	"muster/provision/base/meter"
 	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/desired"
 	"muster/provision/inventory"
@@ -107,7 +108,7 @@ func withReachable(ctx context.Context, operation string, cluster *inventory.Clu
 	defer finish(s, o)
 	unreachable := reach(ctx, s.Run)
 	if err := someReached(s.Run, unreachable); err != nil {
-		return withJournals(ctx, s.Run, err)
+		return shared.WithJournals(ctx, s.Run, err)
 	}
 	for i, h := range s.Hosts {
 		if unreachable[i] != nil {
@@ -115,25 +116,9 @@ func withReachable(ctx context.Context, operation string, cluster *inventory.Clu
 		}
 	}
 	if err := s.DoWithin(ctx, engine.EachHost("look", converge.ReadFacts)); err != nil {
-		return withJournals(ctx, s.Run, err)
+		return shared.WithJournals(ctx, s.Run, err)
 	}
 	return do(s)
-}
-
-// tidy removes temporary files from the hosts, also when the operator has declined or interrupted.
-func tidy(ctx context.Context, s *converge.State, do func(context.Context, *engine.Host) error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookTimeout)
-	defer cancel()
-	if err := s.On(s.Hosts, func(h *engine.Host) error { return do(ctx, h) }); err != nil {
-		s.Log.Info("cannot remove temporary files", "error", err)
-	}
-}
-
-// useClient lets an operation ask the members, if the workstation has the certificates for that.
-func useClient(s *converge.State) {
-	if ca, client, err := s.PKI.OpenClient(); err == nil {
-		s.Members.CA, s.Members.Client = ca, client
-	}
 }
 
 // finish runs the hooks after an operation and closes its connections. The operation is over:

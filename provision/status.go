@@ -5,10 +5,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"muster/provision/etcdclient"
 	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
@@ -162,7 +164,7 @@ func examine(ctx context.Context, s *converge.State, o Options, unreachable []er
 		Unreachable: unreachable, HasFacts: hasFacts, Compare: true, APIServers: true, Fitness: true,
 		NoHashes: o.Quick, EtcdPrefix: o.EtcdPrefix, NewKubernetes: o.NewKubernetes,
 	})
-	isInstalled := slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return wasInstalled(h) || h.Facts.Record.Reclaimed() })
+	isInstalled := slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return shared.WasInstalled(h) || h.Facts.Record.Reclaimed() })
 	mayBeInstalled := isInstalled || slices.ContainsFunc(found.Hosts, func(h diagnosis.Host) bool { return h.IsUnreachable() })
 	isNew := !mayBeInstalled && found.OwnLedger().ClusterID == "" && len(found.Findings.Having(diagnosis.MayHaveExisted)) == 0
 	if _, _, err := s.PKI.OpenClient(); err != nil && isNew {
@@ -175,8 +177,6 @@ func examine(ctx context.Context, s *converge.State, o Options, unreachable []er
 	}
 	return status, found, nil
 }
-
-func wasInstalled(h *engine.Host) bool { return h.Facts.Record.CA != "" }
 
 func statusOf(s *converge.State, found *collector.Result) *Status {
 	status := blank(s)
@@ -282,3 +282,14 @@ func (s *Status) summarize(views []etcdclient.View, disagreement string) {
 }
 
 func hexID(id uint64) string { return fmt.Sprintf("%x", id) }
+
+// readReleases sets the release of each member that has answered.
+func (s *Status) readReleases(ctx context.Context, r *converge.State) {
+	var all sync.WaitGroup
+	for i, h := range r.Hosts {
+		if m := &s.Members[i]; m.ID != "" {
+			all.Go(func() { m.ServerRelease = collector.ReadMetrics(ctx, collector.TargetHost(h)).OrZero().Release })
+		}
+	}
+	all.Wait()
+}

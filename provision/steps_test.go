@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/operation/adoption"
 	"muster/provision/internal/operation/removal"
@@ -60,7 +61,7 @@ func TestNamesOfTheSteps(t *testing.T) {
 	var got strings.Builder
 	for _, operation := range [][]engine.Step{
 		slices.Concat(applySteps(o, s)),
-		append(lockSteps(s), restoreSteps(&restore.Restore{State: s}, o, RestoreOptions{}, nil)...),
+		append(shared.LockSteps(s), restoreSteps(&restore.Restore{State: s}, o, RestoreOptions{}, nil)...),
 		resetSteps(ResetOptions{Data: true}, &lastSave{Removal: &removal.Removal{State: s}}),
 		adoptSteps(&adoption.Adoption{State: s}),
 	} {

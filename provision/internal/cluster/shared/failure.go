@@ -1,4 +1,4 @@
-package provision
+package shared
 
 import (
 	"cmp"
@@ -45,9 +45,9 @@ func (f *Failure) Error() string {
 	return f.Operation + " failed: " + f.Errors.Error()
 }
 
-// incomplete returns the Failure of an operation that has left hosts out, or nil. It is a step, so
+// Incomplete returns the Failure of an operation that has left hosts out, or nil. It is a step, so
 // that the events and the hooks show it.
-func incomplete(ctx context.Context, s *converge.State) error {
+func Incomplete(ctx context.Context, s *converge.State) error {
 	err := cmp.Or(s.Omissions.Incomplete(), s.Omissions.UnsavedKeys)
 	if err == nil {
 		return nil
@@ -56,22 +56,22 @@ func incomplete(ctx context.Context, s *converge.State) error {
 	if diagnosis.Verb(s.Operation) != diagnosis.Plan {
 		s.Report(engine.Note, step, "", "the cluster serves: verified "+strings.Join(engine.Names(s.Hosts), ", "))
 	}
-	return withJournals(ctx, s.Run, s.Do(ctx, engine.Once(step, func(context.Context) error {
+	return WithJournals(ctx, s.Run, s.Do(ctx, engine.Once(step, func(context.Context) error {
 		return engine.Errors{{Step: step, Err: engine.Local(err)}}
 	})))
 }
 
-// stillWorks returns the Failure of an operation that has ended well for the members, but has left Kubernetes down.
-func stillWorks(ctx context.Context, s *converge.State, kubernetes kube.Service) error {
+// StillWorks returns the Failure of an operation that has ended well for the members, but has left Kubernetes down.
+func StillWorks(ctx context.Context, s *converge.State, kubernetes kube.Service) error {
 	err := kubernetes.Check(ctx)
 	if err == nil {
 		return nil
 	}
-	return withJournals(ctx, s.Run, s.Do(ctx, engine.Once(kube.Step, func(context.Context) error { return err })))
+	return WithJournals(ctx, s.Run, s.Do(ctx, engine.Once(kube.Step, func(context.Context) error { return err })))
 }
 
-// noting returns a step function that first notes whether Kubernetes works.
-func noting(s *converge.State, kubernetes *kube.Service, do func(context.Context) error) func(context.Context) error {
+// Noting returns a step function that first notes whether Kubernetes works.
+func Noting(s *converge.State, kubernetes *kube.Service, do func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		*kubernetes = s.Kubernetes.ControlPlane().Service(ctx)
 		return do(ctx)
@@ -148,10 +148,10 @@ const (
 const unitAndJournalScript = `section unit; unit_facts
 section journal; unit_log "$1"`
 
-// withJournals wraps the error of a run into a Failure, and asks the hosts that
+// WithJournals wraps the error of a run into a Failure, and asks the hosts that
 // failed for their unit's state and journal. A failure that names no host is
 // everyone's.
-func withJournals(ctx context.Context, r *engine.Run, err error) error {
+func WithJournals(ctx context.Context, r *engine.Run, err error) error {
 	f := &Failure{Operation: r.Operation}
 	if !errors.As(err, &f.Errors) {
 		return err

@@ -1,4 +1,4 @@
-package provision
+package shared
 
 import (
 	"strings"

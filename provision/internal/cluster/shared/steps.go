@@ -1,4 +1,4 @@
-package provision
+package shared
 
 import (
 	"context"
@@ -17,9 +17,9 @@ import (
 	"muster/provision/internal/step/kube"
 )
 
-// installSteps give the hosts all that a member needs but its unit, for apply, restore and adopt. The
+// InstallSteps give the hosts all that a member needs but its unit, for apply, restore and adopt. The
 // steps in between need the programs, and come before a host gets the certificates and its record.
-func installSteps(s *converge.State, between ...engine.Step) []engine.Step {
+func InstallSteps(s *converge.State, between ...engine.Step) []engine.Step {
 	return slices.Concat([]engine.Step{
 		engine.Once("distribute", s.Programs.DistributePlanned(s.Run)),
 		engine.EachHost("account", install.CreateSharedAccount(s.Run)),
@@ -28,16 +28,16 @@ func installSteps(s *converge.State, between ...engine.Step) []engine.Step {
 	}, between, []engine.Step{engine.EachHost("files", s.Installer.InstallBeforeRoll)})
 }
 
-// connectStep connects to the hosts, and leaves out a minority that cannot be reached.
-func connectStep(s *converge.State) engine.Step {
+// ConnectStep connects to the hosts, and leaves out a minority that cannot be reached.
+func ConnectStep(s *converge.State) engine.Step {
 	if len(s.Replaces) > 0 {
 		return engine.Once("connect", s.Omissions.ConnectPresent)
 	}
 	return engine.EachHostOr("connect", engine.Connect, s.Omissions.WithoutFailed)
 }
 
-// readSteps read the hosts and the machines with a kube-apiserver, and leave out a minority that cannot be read.
-func readSteps(s *converge.State, name string, look func(context.Context, *engine.Host) error) []engine.Step {
+// ReadSteps read the hosts and the machines with a kube-apiserver, and leave out a minority that cannot be read.
+func ReadSteps(s *converge.State, name string, look func(context.Context, *engine.Host) error) []engine.Step {
 	steps := []engine.Step{engine.EachHostOr(name, look, s.Omissions.WithoutFailed)}
 	if len(s.Cluster.Callers()) > 0 {
 		steps = append(steps, engine.Once("look at kube-apiservers", s.Omissions.LookAtAPIServers))
@@ -45,9 +45,9 @@ func readSteps(s *converge.State, name string, look func(context.Context, *engin
 	return steps
 }
 
-// apiServerSteps are those that look at the machines with a kube-apiserver, and
+// APIServerSteps are those that look at the machines with a kube-apiserver, and
 // those that bring them what they need of a cluster that has been verified.
-func apiServerSteps(s *converge.State) (look, deliver []engine.Step) {
+func APIServerSteps(s *converge.State) (look, deliver []engine.Step) {
 	if len(s.Cluster.Callers()) == 0 {
 		return nil, nil
 	}
@@ -57,16 +57,16 @@ func apiServerSteps(s *converge.State) (look, deliver []engine.Step) {
 	}
 }
 
-// controlPlaneSteps has no step if the inventory knows no control plane.
-func controlPlaneSteps(s *converge.State, do func(context.Context) error) []engine.Step {
+// ControlPlaneSteps has no step if the inventory knows no control plane.
+func ControlPlaneSteps(s *converge.State, do func(context.Context) error) []engine.Step {
 	if len(kube.Machines(s.Run)) == 0 {
 		return nil
 	}
 	return []engine.Step{engine.Once(kube.Step, do)}
 }
 
-// lockSteps begin an operation that rebuilds the cluster on every host.
-func lockSteps(s *converge.State) []engine.Step {
+// LockSteps begin an operation that rebuilds the cluster on every host.
+func LockSteps(s *converge.State) []engine.Step {
 	return []engine.Step{engine.EachHost("connect", connectAll), engine.Once("lock", s.Lock)}
 }
 
@@ -83,10 +83,10 @@ func connectAll(ctx context.Context, h *engine.Host) error {
 	return hint.Add(err, lost)
 }
 
-// backupSteps come last, so that an outage of the store delays no change of the cluster. A
+// BackupSteps come last, so that an outage of the store delays no change of the cluster. A
 // replacement or a restore has succeeded even without the backup, and only warns.
-func backupSteps(s *converge.State) []engine.Step {
-	if ArchivePlace(s.Cluster).URL == "" {
+func BackupSteps(s *converge.State) []engine.Step {
+	if datasource.BackupPlace(s.Cluster).URL == "" {
 		return nil
 	}
 	name, verify := "continuous backup", datasource.VerifyBackup

@@ -1,4 +1,4 @@
-package provision
+package shared
 
 import (
 	"context"
@@ -64,13 +64,13 @@ func shortensRetention(h *engine.Host) bool {
 	return false
 }
 
-// foreseeRetention finds the backups that a shorter retention deletes, as after a commit was reverted.
-func foreseeRetention(ctx context.Context, s *converge.State, o Options) error {
+// ForeseeRetention finds the backups that a shorter retention deletes, as after a commit was reverted.
+func ForeseeRetention(ctx context.Context, s *converge.State, o Guards) error {
 	if err := s.Risks.Foresee(judgeScheduled(ctx, s)...); err != nil || !slices.ContainsFunc(s.Hosts, shortensRetention) {
 		return err
 	}
 	b, objects := s.Cluster.Backup, 0
-	err := withArchiveOf(ctx, s.Cluster, o, ArchivePlace(s.Cluster), func(r archive.Reader) (err error) {
+	err := o.WithBackup(ctx, func(r archive.Reader) (err error) {
 		objects, err = r.Expired(ctx, b.Reach.Duration(), b.KeepDaily, b.KeepMonthly)
 		return datasource.Unlisted(err)
 	})

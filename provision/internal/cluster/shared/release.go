@@ -1,4 +1,4 @@
-package provision
+package shared
 
 import (
 	"context"
@@ -18,12 +18,12 @@ import (
 	"muster/provision/remote"
 )
 
-// checkReleases refuses a change of musterd that is not supported, or is a downgrade by accident.
+// CheckReleases refuses a change of musterd that is not supported, or is a downgrade by accident.
 // It accepts a program or a member whose release is unknown. It returns the releases that are replaced, by host.
-func checkReleases(ctx context.Context, s *converge.State, o Options) (map[string]string, error) {
+func CheckReleases(ctx context.Context, s *converge.State, o Guards) (map[string]string, error) {
 	installed := map[string]string{}
 	releases := map[*remote.Payload]string{}
-	for _, h := range s.Only(func(h *engine.Host) bool { return wasInstalled(h) && !h.Role.New() }) {
+	for _, h := range s.Only(func(h *engine.Host) bool { return WasInstalled(h) && !h.Role.New() }) {
 		program, err := s.Programs.Find(ctx, install.ServerProgram, h.Server.Binary, h.Facts.Architecture())
 		if err != nil {
 			return nil, engine.Local(err)
@@ -59,7 +59,7 @@ func checkReleases(ctx context.Context, s *converge.State, o Options) (map[strin
 }
 
 // checkJoiningReleases refuses a musterd for a new host that could not replace that of a running member either.
-func checkJoiningReleases(ctx context.Context, s *converge.State, o Options) error {
+func checkJoiningReleases(ctx context.Context, s *converge.State, o Guards) error {
 	joining := s.Only(func(h *engine.Host) bool { return h.Role.New() })
 	running := sync.OnceValue(func() []collector.Server { return s.Observer.RunningServers(ctx) })
 	for _, h := range joining {
@@ -100,17 +100,6 @@ func installedRelease(ctx context.Context, h *engine.Host) string {
 		}
 	}
 	return h.Facts.Record.Release
-}
-
-// readReleases sets the release of each member that has answered.
-func (s *Status) readReleases(ctx context.Context, r *converge.State) {
-	var all sync.WaitGroup
-	for i, h := range r.Hosts {
-		if m := &s.Members[i]; m.ID != "" {
-			all.Go(func() { m.ServerRelease = collector.ReadMetrics(ctx, collector.TargetHost(h)).OrZero().Release })
-		}
-	}
-	all.Wait()
 }
 
 // lastToSkip is the minor version of the last release that replaces every earlier one in one step.
@@ -159,4 +148,12 @@ func (c releaseChange) unsupported() error {
 func (c releaseChange) through(minor int64) error {
 	return hint.Add(c.unsupported(),
 		fmt.Sprintf("apply the inventory with release %d.%d.0 first; CHANGELOG.md lists the releases", c.From.Major, minor))
+}
+
+// ForeseeOtherServer keeps an old checkout from changing the server of hosts with data, in passing.
+func ForeseeOtherServer(ctx context.Context, s *converge.State) error {
+	if err := s.Migration.FindServerChange(ctx); err != nil {
+		return err
+	}
+	return s.Migration.ForeseeServerChange()
 }
