@@ -49,66 +49,107 @@ type AdoptReport struct {
 	Remaining []Finding
 }
 
-// lookSteps is how an adoption begins: nothing is changed.
-func lookSteps(a *adoption.Adoption) []engine.Step {
+// adoptSteps returns what adopt does, in order.
+func adoptSteps(a *adoption.Adoption, confirm func(context.Context, adoption.Takeover) (bool, error)) []engine.Step {
+	s := a.State
+	var kubernetes kube.Service
 	return []engine.Step{
-		engine.EachHostOr("connect", engine.Connect, func(_ context.Context, failed engine.Errors) error {
-			if !a.Undoes || len(failed) == len(a.Hosts) || errors.Is(failed, engine.ErrLocal) {
-				return failed
-			}
-			for _, e := range failed { // Survey decides whether the undo can do without them
-				h := a.Only(func(h *engine.Host) bool { return h.Name == e.Host })[0]
-				a.LeaveOut(h, fmt.Sprintf("this host is left out: %v; if it comes back, run muster adopt --undo again", e.Err))
-			}
-			return nil
-		}),
-		engine.Once("lock", a.Lock),
+		engine.EachHostOr("connect", engine.Connect,
+			func(_ context.Context, failed engine.Errors) error { return leaveOutForUndo(a, failed) }),
+		engine.Once("lock", s.Lock),
 		engine.EachHost("facts", converge.ReadFactsAndTimeDisk),
 		engine.EachHost("look", a.Look),
 		engine.Once("survey", a.Survey),
+		engine.Once("plan", shared.Noting(s, &kubernetes, a.PlanKubeadm(a.Undoes))),
+		engine.If(a.Undoes,
+			engine.Once("preflight", a.CheckReturn),
+			engine.Once("confirm", a.ConfirmReturn(confirm)),
+			engine.Once("undo", a.Undo),
+		),
+		engine.If(!a.Undoes,
+			engine.Once("preflight", a.Preflight),
+			engine.Once("preflight", a.CheckConsent),
+			engine.Once("confirm", a.Confirm(confirm)),
+			engine.Later(func() engine.Step {
+				if a.IsOver() {
+					return engine.Group(engine.Once("ready", s.Members.AwaitReady), engine.Once("verify", s.Verifier.Verify))
+				}
+				return engine.Group(takeOverSteps(a), engine.Once("look for its key", a.ReportKeys))
+			}),
+			engine.EachHost("old data", oldetcd.Retire),
+			shared.BackupStep(s),
+		),
+		engine.Call(func(ctx context.Context) { encryptAdopted(context.WithoutCancel(ctx), s) }),
+		// With a new CA no kube-apiserver is ready before the operator gives it new files.
+		engine.If(!a.NewCA, engine.Later(func() engine.Step { return shared.ControlPlaneStep(s.Run, s.Kubernetes.ControlPlane().LoadCA) })),
+		engine.Once("kubeadm", a.UpdateKubeadm),
+		shared.StillWorksStep(s.Run, &kubernetes),
 	}
 }
 
-// adoptSteps is what Adopt does then, in order.
-func adoptSteps(a *adoption.Adoption) []engine.Step {
-	steps := []engine.Step{
+// runAdoption takes the steps. confirm is as in provision.AdoptOptions.
+func runAdoption(ctx context.Context, a *adoption.Adoption, confirm func(context.Context, adoption.Takeover) (bool, error)) error {
+	err := a.Do(ctx, adoptSteps(a, confirm)...)
+	if errors.As(err, new(*adoption.UndoneError)) {
+		encryptAdopted(context.WithoutCancel(ctx), a.State)
+	}
+	if errors.Is(err, engine.ErrDeclined) {
+		return engine.ErrDeclined
+	}
+	return shared.Explain(ctx, a.Run, err)
+}
+
+// leaveOutForUndo lets an undo go on without some hosts that cannot be reached.
+func leaveOutForUndo(a *adoption.Adoption, failed engine.Errors) error {
+	if !a.Undoes || len(failed) == len(a.Hosts) || errors.Is(failed, engine.ErrLocal) {
+		return failed
+	}
+	for _, e := range failed { // Survey decides whether the undo can do without them
+		h := a.Only(func(h *engine.Host) bool { return h.Name == e.Host })[0]
+		a.LeaveOut(h, fmt.Sprintf("this host is left out: %v; if it comes back, run muster adopt --undo again", e.Err))
+	}
+	return nil
+}
+
+// takeOverSteps install the new members, and give them the data of the old ones.
+func takeOverSteps(a *adoption.Adoption) engine.Step {
+	return engine.Group(
 		engine.Once("authority", a.ImportCA),
 		engine.Once("certificates", a.MakeCertificates),
-	}
-	steps = append(steps, shared.InstallSteps(a.State, engine.EachHost("check the binary", a.CheckProgram))...)
-	steps = append(steps, engine.EachHost("prepare", a.Prepare), engine.Once("user", a.AddUser))
-	if a.InPlace() {
-		return append(steps,
+		shared.InstallSteps(a.State, engine.EachHost("check the binary", a.CheckProgram)),
+		engine.EachHost("prepare", a.Prepare),
+		engine.Once("user", a.AddUser),
+		engine.If(a.InPlace(),
 			engine.Once("take over", a.TakeOver),
 			engine.Once("ready", a.Members.AwaitReady),
 			engine.Once("verify", a.Verifier.Verify),
 			engine.EachHost("backups", install.Backup),
-		)
-	}
-	return append(steps,
-		engine.Once("resume", a.Resume),
-		engine.Once("rehearse", a.Rehearse),
-		engine.Once("build", a.Preload),
-		engine.Once("move", a.Guarded(
-			engine.EachHost("note", a.Note),
-			engine.Once("seal", a.Seal),
-			engine.Once("distribute", a.Distribute),
-			engine.EachHost("snapshot", a.Upload),
-			engine.Once("build", a.Build),
-			engine.EachHost("note", a.Note),
-			engine.Once("stop", a.Stop),
-			engine.EachHost("put aside", a.PutAside),
-			engine.EachHost("data directory", install.DataDirectory),
-			engine.EachHost("unit", install.Unit),
-			engine.Once("start", a.Roller.StartStopped),
-			engine.Once("ready", a.Members.AwaitReady),
-			engine.Once("compare", a.Compare),
-		)),
-		engine.EachHost("finish", a.Finish),
-		engine.Once("unseal", a.Unseal),
-		engine.Once("verify", a.Verifier.Verify),
-		engine.EachHost("backups", install.Backup),
-		engine.EachHost("tidy", a.Tidy),
+		),
+		engine.If(!a.InPlace(),
+			engine.Once("resume", a.Resume),
+			engine.Once("rehearse", a.Rehearse),
+			engine.Once("build", a.Preload),
+			engine.Once("move", a.Guarded(
+				engine.EachHost("note", a.Note),
+				engine.Once("seal", a.Seal),
+				engine.Once("distribute", a.Distribute),
+				engine.EachHost("snapshot", a.Upload),
+				engine.Once("build", a.Build),
+				engine.EachHost("note", a.Note),
+				engine.Once("stop", a.Stop),
+				engine.EachHost("put aside", a.PutAside),
+				engine.EachHost("data directory", install.DataDirectory),
+				engine.EachHost("unit", install.Unit),
+				engine.Once("start", a.Roller.StartStopped),
+				engine.Once("ready", a.Members.AwaitReady),
+				engine.Once("compare", a.Compare),
+			)),
+			engine.EachHost("finish", a.Finish),
+			engine.Once("unseal", a.Unseal),
+			engine.Once("verify", a.Verifier.Verify),
+			engine.EachHost("backups", install.Backup),
+			engine.EachHost("tidy", a.Tidy),
+		),
 	)
 }
 
@@ -131,42 +172,8 @@ func Adopt(ctx context.Context, cluster *inventory.Cluster, o Options, how Adopt
 	defer finish(s, o)
 	a := how.adoption()
 	a.State = s
-	defer shared.Tidy(ctx, s, a.TidyTools)
-	var kubernetes kube.Service
-	err = a.Do(ctx, append(lookSteps(a), engine.Once("plan", shared.Noting(s, &kubernetes, a.PlanKubeadm(how.Undo))))...)
-	switch {
-	case err != nil:
-	case how.Undo:
-		err = a.Do(ctx, engine.Once("preflight", a.CheckReturn), engine.Once("confirm", a.ConfirmReturn(how.Confirm)),
-			engine.Once("undo", a.Undo))
-	default:
-		err = a.Do(ctx, engine.Once("preflight", a.Preflight), engine.Once("preflight", a.CheckConsent),
-			engine.Once("confirm", a.Confirm(how.Confirm)))
-		if err == nil && a.IsOver() {
-			err = a.Do(ctx, engine.Once("ready", a.Members.AwaitReady), engine.Once("verify", a.Verifier.Verify))
-		} else if err == nil {
-			err = a.Do(ctx, append(adoptSteps(a), engine.Once("look for its key", a.ReportKeys))...)
-		}
-		if err == nil {
-			err = a.Do(ctx, append([]engine.Step{engine.EachHost("old data", oldetcd.Retire)}, shared.BackupSteps(s)...)...)
-		}
-	}
-	if undone := new(adoption.UndoneError); err == nil || errors.As(err, &undone) {
-		encryptAdopted(context.WithoutCancel(ctx), s)
-	}
-	if err == nil && !how.NewCA { // with a new CA no kube-apiserver is ready before the operator gives it new files
-		err = a.Do(ctx, shared.ControlPlaneSteps(s, s.Kubernetes.ControlPlane().LoadCA)...)
-	}
-	if err == nil {
-		err = a.Do(ctx, engine.Once("kubeadm", a.UpdateKubeadm))
-	}
-	if err != nil {
-		if errors.Is(err, ErrDeclined) {
-			return nil, ErrDeclined
-		}
-		return nil, shared.WithJournals(ctx, s.Run, err)
-	}
-	if err := shared.StillWorks(ctx, s, kubernetes); err != nil {
+	defer shared.Tidy(ctx, s.Run, a.TidyTools)
+	if err := runAdoption(ctx, a, how.Confirm); err != nil {
 		return nil, err
 	}
 	report := &AdoptReport{Changes: s.Changes(), Elapsed: time.Since(begun), Pause: a.Pause}

@@ -1,7 +1,6 @@
 package provision
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,92 +24,275 @@ import (
 	"muster/provision/plan"
 )
 
-// applySteps returns what Apply does, in order: it reads the hosts, decides, and changes them. Hosts pass through
-// neighbouring EachHost steps independently of each other; a Once step waits for all.
+// Steps returns all that one run of apply does, in order. Hosts pass through neighbouring EachHost steps
+// independently of each other; every other entry waits for all. startOver and orStartOver end the run, and
+// runApply begins a new one from the top.
 //
 // The lock comes before the facts so that they cannot change any more, and
 // the checks come before everything that outlives the run. While the operator
 // reviews the plan nothing is locked: afterwards the hosts are read again.
-func applySteps(o Options, s *converge.State) (read, decide, change []engine.Step) {
-	lock := engine.Once("lock", func(ctx context.Context) error {
-		s.Observer.ConnectMembers(ctx)
-		return s.Lock(ctx)
-	})
-	locked := append([]engine.Step{lock}, shared.ReadSteps(s, "facts", converge.ReadFactsAndTimeDisk)...)
-	read, decide = []engine.Step{shared.ConnectStep(s)}, []engine.Step{engine.Once("clear unformed", clearUnformed(o, s))}
-	if o.Confirm == nil {
-		read = append(read, locked...)
-	} else {
-		read = append(read, shared.ReadSteps(s, "look", converge.ReadFacts)...)
-		decide = slices.Concat(decide, planSteps(o, s), []engine.Step{engine.Once("confirm", s.Approval.Approve(o.Confirm))}, locked)
-	}
-	decide = append(decide, planSteps(o, s)...)
-	decide = append(decide,
+func (a *applying) Steps() []engine.Step {
+	s, o, asks := a.s, a.o, a.o.Confirm != nil
+	lockAndRead := engine.Group(engine.Once("lock", a.lock), shared.ReadSteps(s, "facts", converge.ReadFactsAndTimeDisk))
+	return []engine.Step{
+		// Read the hosts.
+		shared.ConnectStep(s),
+		engine.If(asks, shared.ReadSteps(s, "look", converge.ReadFacts)),
+		engine.If(!asks, lockAndRead),
+		engine.When(a.migrationIsInterrupted,
+			engine.If(asks, engine.Once("lock", s.Lock)),
+			engine.Silent(a.migrate),
+			engine.Silent(startOver),
+		),
+
+		// Decide.
+		engine.Once("clear unformed", clearUnformed(o, s)),
+		engine.If(asks, planSteps(o, s), engine.Once("confirm", s.Approval.Approve(o.Confirm)), lockAndRead),
+		planSteps(o, s),
 		engine.Once("compare/plan", s.Approval.CheckApproved(o.Approved)),
 		engine.Once("permit", s.Risks.PermitPlan),
-		engine.Once("show", s.Approval.Show(o.Show)),
-	)
-	return read, decide, changeSteps(s)
-}
+		engine.Once("show", a.show),
 
-// changeSteps carry out a plan, unless that changes the server.
-func changeSteps(s *converge.State) []engine.Step {
-	_, deliver := shared.APIServerSteps(s)
-	steps := []engine.Step{
+		// Migrate to another server. The next run makes the remaining changes.
+		engine.When(a.needsMigration,
+			engine.Once("distribute", s.Programs.DistributePlanned(s.Run)),
+			engine.Silent(a.migrate),
+			engine.Silent(startOver),
+		),
+
+		// Change the hosts and the members.
 		engine.Once("remember", beginCluster(s)),
-		engine.Once("certificates", func(ctx context.Context) error {
-			if err := s.Certificates.Share(ctx); err != nil {
-				return err
-			}
-			return s.Certificates.Make(ctx)
-		}),
-	}
-	if kubekeys.Wanted(s.Cluster) {
-		steps = append(steps, engine.Once(kube.KeysStep, func(ctx context.Context) error {
-			err := s.Kubernetes.ControlPlane().SaveKeys(ctx, s.Approval.Plan.Changes)
-			if errors.Is(err, kube.ErrKeysLocked) {
-				s.Omissions.UnsavedKeys, err = err, ctx.Err()
-			}
-			return err
-		}))
-	}
-	steps = append(steps, shared.InstallSteps(s)...)
-	steps = append(steps,
+		engine.Once("certificates", a.makeCertificates),
+		engine.If(kubekeys.Wanted(s.Cluster), engine.Once(kube.KeysStep, a.saveKubernetesKeys)),
+		shared.InstallSteps(s),
 		engine.EachHost("unit", converge.ExceptRolling(install.Unit)),
-		engine.Once("start", func(ctx context.Context) error {
-			// A change of the server, or a recovery, that was killed before its switch may have left writes blocked.
-			s.Members.Ready.Blocked = collector.TargetOf(s.Run).Phase().Phase == phase.Preparing
-			return s.Roller.StartMembers(ctx)
-		}),
+		engine.Once("start", a.start),
 		engine.Once("isolate", s.Membership.Isolate),
-		engine.Once("prune members", s.Membership.Prune),
+		engine.Once("prune members", a.orStartOver(s.Membership.Prune)),
 		engine.EachHost("make room", converge.MakeRoom),
-	)
-	if len(kube.Machines(s.Run)) > 0 {
-		steps = append(steps, engine.Once("deliver", func(ctx context.Context) error { return deliverBeforeRestarts(ctx, s) }))
-	}
-	steps = append(steps,
-		engine.Once("roll", s.Roller.Roll),
-		engine.Once("ready", func(ctx context.Context) error {
-			if err := s.Members.AwaitReady(ctx); err != nil || !s.Members.Ready.Blocked {
-				return err
-			}
-			return shared.LiftSeal(ctx, s)
-		}),
+		engine.If(len(kube.Machines(s.Run)) > 0, engine.Once("deliver", a.deliverBeforeRestarts)),
+		engine.Once("roll", a.orStartOver(s.Roller.Roll)),
+		engine.Once("ready", a.awaitReady),
 		engine.EachHost("backups", install.Backup),
-		engine.Once("members", s.Membership.ChangeMembers),
+		engine.Once("members", a.orStartOver(s.Membership.ChangeMembers)),
 		engine.Once("verify", s.Verifier.Verify),
 		engine.Once("move data", s.Roller.MoveData),
 		engine.EachHost("tidy images", install.TidyImages),
-	)
-	restart := shared.ControlPlaneSteps(s, s.Kubernetes.UpdateControlPlane)
-	return slices.Concat(steps, deliver, restart, []engine.Step{engine.Once("kubeadm", s.Installer.ExcludeOldInstaller)},
-		shared.BackupSteps(s))
+		shared.DeliverSteps(s),
+		shared.ControlPlaneStep(s.Run, s.Kubernetes.UpdateControlPlane),
+		engine.Once("kubeadm", s.Installer.ExcludeOldInstaller),
+		shared.BackupStep(s),
+
+		// Record the verified cluster, and report.
+		engine.Call(a.rememberVerified),
+		engine.When(a.doubtsHistory, engine.Once("history/verified", failOnLostWrites(s))),
+		engine.Call(a.rememberKubernetes),
+		engine.Call(a.warnOfRivals),
+		engine.Call(a.warnOfClearSnapshots),
+		engine.Silent(a.endRestore),
+		shared.StillWorksStep(s.Run, &a.kubernetes),
+		engine.Silent(a.failIfIncomplete),
+		engine.Call(a.conclude),
+	}
+}
+
+// runApply takes the steps until a run does not start over. It returns the number of changes of all runs.
+func runApply(ctx context.Context, o applyOptions) (changes int, err error) {
+	followsMigration := false
+	for {
+		var a *applying
+		if a, err = runOnce(ctx, o); a == nil {
+			return changes, err
+		}
+		changes += a.changes
+		o.NewCluster = false // a further plan is for the cluster that this one has created
+		switch {
+		case errors.Is(err, errServerChanged) && !followsMigration:
+			followsMigration = true
+			o.Approved = "" // the approved plan is done, apart from what a restore does not do
+		case a.needsNewPlan:
+			followsMigration = false
+			a.s.Report(engine.Note, "plan", "", "the members answer now and need further changes; making a new plan")
+		default:
+			return changes, err
+		}
+	}
+}
+
+// runOnce takes the steps with new connections and hooks. The run is nil if it could not begin.
+func runOnce(ctx context.Context, o applyOptions) (*applying, error) {
+	s, finish, err := o.Begin()
+	if err != nil {
+		return nil, err
+	}
+	defer finish()
+	a := newApplying(s, o)
+	if err = s.Do(ctx, a.Steps()...); err != nil {
+		err = a.explain(ctx, err)
+	}
+	a.changes = s.Changes()
+	return a, err
+}
+
+// explain returns the error with which a run ends.
+func (a *applying) explain(ctx context.Context, err error) error {
+	if !a.migrates { // the recovery has asked the hosts before it started the members again
+		err = shared.Explain(ctx, a.s.Run, err)
+	}
+	switch {
+	case a.verified:
+	case errors.Is(err, engine.ErrDeclined):
+		return engine.ErrDeclined
+	case a.creates:
+		warnOfOpenPoints(a.s)
+	}
+	return err
+}
+
+// errServerChanged ends a run that has created the cluster again. The next one makes the remaining changes.
+var errServerChanged = errors.New("the server has changed")
+
+func startOver(context.Context) error { return errServerChanged }
+
+// orStartOver is for a step that may find members which answer only now, and need changes that the plan did not
+// list. The next run makes a further plan. Nobody approves the removal of a member unseen.
+func (a *applying) orStartOver(step func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		err := step(ctx)
+		if unplanned, found := errors.AsType[*converge.UnplannedError](err); found {
+			a.needsNewPlan = a.o.Approved == "" && (a.o.Confirm != nil || unplanned.Move.Action != plan.Remove)
+		}
+		return err
+	}
+}
+
+// applyOptions are those of provision.Options that apply needs, and its way back to package provision.
+type applyOptions struct {
+	// Confirm, Show, Approved and NewCluster are as in provision.Options.
+	Confirm    func(context.Context, *plan.Plan) (bool, error)
+	Show       func(*plan.Plan)
+	Approved   string
+	NewCluster bool
+	Guards     shared.Guards
+	// Begin prepares a run. finish runs the hooks after it, and closes its connections.
+	Begin func() (s *converge.State, finish func(), err error)
+	// Migrated is called when a migration to another server has succeeded.
+	Migrated func(context.Context, *converge.State)
+	// Conclude is given the result of the last run, while its hosts are still connected.
+	Conclude func(context.Context, *converge.State, applyResult)
+}
+
+// applyResult is what a run that has succeeded knows beyond its state.
+type applyResult struct {
+	// Created says that the run has created the cluster.
+	Created bool
+	// Endpoints are the client URLs of the members, if the run has changed them.
+	Endpoints []string
+}
+
+// applying is one run of apply: a plan, and its changes.
+type applying struct {
+	s *converge.State
+	o applyOptions
+
+	kubernetes   kube.Service // whether it worked before the first change
+	creates      bool         // the plan creates the cluster
+	migrates     bool         // the migration to another server has begun
+	verified     bool         // all changes are made
+	doubtful     bool         // the members may lack writes that the state file knows of
+	needsNewPlan bool
+	changes      int
+}
+
+// newApplying prepares one run.
+func newApplying(s *converge.State, o applyOptions) *applying { return &applying{s: s, o: o} }
+
+func (a *applying) lock(ctx context.Context) error {
+	a.s.Observer.ConnectMembers(ctx)
+	return a.s.Lock(ctx)
+}
+
+// show shows the plan that is carried out, and notes what there is before the first change.
+func (a *applying) show(ctx context.Context) error {
+	s, p := a.s, a.s.Approval.Plan
+	if !p.Empty() {
+		a.kubernetes = s.Kubernetes.ControlPlane().Service(ctx)
+	}
+	hasIDs := slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return !lacksIDs(h) })
+	a.creates = len(s.Kubernetes.ControlPlane().Members.Leaving) == 0 && !hasIDs
+	if a.o.Show != nil {
+		a.o.Show(p)
+	}
+	return nil
+}
+
+func (a *applying) makeCertificates(ctx context.Context) error {
+	if err := a.s.Certificates.Share(ctx); err != nil {
+		return err
+	}
+	return a.s.Certificates.Make(ctx)
+}
+
+func (a *applying) saveKubernetesKeys(ctx context.Context) error {
+	err := a.s.Kubernetes.ControlPlane().SaveKeys(ctx, a.s.Approval.Plan.Changes)
+	if errors.Is(err, kube.ErrKeysLocked) {
+		a.s.Omissions.UnsavedKeys = err
+		return ctx.Err()
+	}
+	return err
+}
+
+func (a *applying) start(ctx context.Context) error {
+	// A change of the server, or a recovery, that was killed before its switch may have left writes blocked.
+	a.s.Members.Ready.Blocked = collector.TargetOf(a.s.Run).Phase().Phase == phase.Preparing
+	return a.s.Roller.StartMembers(ctx)
+}
+
+func (a *applying) awaitReady(ctx context.Context) error {
+	if err := a.s.Members.AwaitReady(ctx); err != nil || !a.s.Members.Ready.Blocked {
+		return err
+	}
+	return shared.LiftSeal(ctx, a.s)
+}
+
+func (a *applying) rememberVerified(ctx context.Context) {
+	a.verified = true
+	a.doubtful = a.s.Ledger.RememberVerified(ctx)
+}
+
+func (a *applying) doubtsHistory() bool { return a.doubtful }
+
+func (a *applying) rememberKubernetes(ctx context.Context) {
+	a.s.Ledger.RememberKubernetes(ctx, a.s.Observer.Readings)
+}
+
+func (a *applying) endRestore(ctx context.Context) error { return endRestore(ctx, a.s) }
+
+// failIfIncomplete records the baselines for a run that will have no report.
+func (a *applying) failIfIncomplete(ctx context.Context) error {
+	err := shared.Incomplete(ctx, a.s)
+	if err != nil {
+		a.s.Baselines.Keep(ctx)
+	}
+	return err
+}
+
+func (a *applying) conclude(ctx context.Context) {
+	s, result := a.s, applyResult{Created: a.creates}
+	hasLeft := len(s.Kubernetes.ControlPlane().Members.Leaving) > 0
+	hasJoined := len(s.Replaces) == 0 && slices.ContainsFunc(s.Approval.Plan.Changes, isPromotion)
+	if !a.creates && (hasLeft || hasJoined) {
+		for _, h := range s.Cluster.Hosts {
+			result.Endpoints = append(result.Endpoints, h.ClientURL())
+		}
+	}
+	a.o.Conclude(ctx, s, result)
 }
 
 // deliverBeforeRestarts gives the kube-apiservers their files before they have to connect again. While
 // the members get other CAs, only a missing file is worth the risk that they refuse a new one.
-func deliverBeforeRestarts(ctx context.Context, s *converge.State) error {
+func (a *applying) deliverBeforeRestarts(ctx context.Context) error {
+	s := a.s
 	var exists, changesCA, lacksFile bool
 	for _, h := range s.Hosts {
 		exists = exists || h.Facts.Record.ClusterID != ""
@@ -120,9 +302,9 @@ func deliverBeforeRestarts(ctx context.Context, s *converge.State) error {
 		return err
 	}
 	due := false
-	for _, a := range s.APIServers {
-		due = due || len(a.Planned) > 0
-		lacksFile = lacksFile || slices.ContainsFunc(a.Planned, func(c plan.Change) bool { return c.Action == plan.Create })
+	for _, machine := range s.APIServers {
+		due = due || len(machine.Planned) > 0
+		lacksFile = lacksFile || slices.ContainsFunc(machine.Planned, func(c plan.Change) bool { return c.Action == plan.Create })
 	}
 	if !exists || !due || (changesCA && !lacksFile) {
 		return nil
@@ -173,7 +355,7 @@ type Report struct {
 // which wraps a *converge.IncompleteError if a minority of the hosts was left out;
 // when Options.Confirm declines it is ErrDeclined.
 func Apply(ctx context.Context, cluster *inventory.Cluster, o Options) (*Report, error) {
-	return apply(ctx, cluster, o, nil)
+	return applyOrReplace(ctx, cluster, o, nil)
 }
 
 // Replace is Apply that gives a host whose member is dead a new member. The host
@@ -190,119 +372,51 @@ func ReplaceHosts(ctx context.Context, cluster *inventory.Cluster, o Options, ho
 	if _, err := Select(cluster, hosts); err != nil {
 		return nil, err
 	}
-	return apply(ctx, cluster, o, hosts)
+	return applyOrReplace(ctx, cluster, o, hosts)
 }
 
-// apply makes a further plan when the members answer only after the first one was carried out,
-// and need changes that it did not list. Nobody approves the removal of a member unseen.
-func apply(ctx context.Context, cluster *inventory.Cluster, o Options, replaces []string) (*Report, error) {
-	begun, changes := time.Now(), 0
-	o = o.withDefaults()
-	for {
-		report, made, err := applyPlan(ctx, cluster, o, replaces)
-		changes, o.NewCluster = changes+made, false // a further plan is for the cluster that this one has created
-		if errors.Is(err, errServerChanged) {
-			o.Approved = "" // the approved plan is done, apart from what a restore does not do
-			report, made, err = applyPlan(ctx, cluster, o, replaces)
-			changes += made
-		}
-		var unplanned *converge.UnplannedError
-		canAsk := o.Approved == "" && (o.Confirm != nil || errors.As(err, &unplanned) && unplanned.Move.Action != plan.Remove)
-		if !canAsk || !errors.As(err, &unplanned) {
-			if report != nil {
-				report.Changes, report.Elapsed = changes, time.Since(begun)
-			}
-			return report, err
-		}
-		o.Reporter.Report(engine.Event{Time: time.Now(), Kind: engine.Note, Step: "plan", Text: "the members answer now and need further changes; making a new plan"})
-	}
-}
-
-// errServerChanged ends a run that has created the cluster again. The next one makes the remaining changes.
-var errServerChanged = errors.New("the server has changed")
-
-// carryOut takes the steps of Apply.
-func carryOut(ctx context.Context, o Options, s *converge.State) error {
-	read, decide, change := applySteps(o, s)
-	err := s.Do(ctx, read...)
-	resumes := err == nil && changeIsInterrupted(s)
-	switch {
-	case resumes && o.Confirm != nil:
-		err = s.Do(ctx, engine.Once("lock", s.Lock))
-	case err == nil && !resumes:
-		err = s.Do(ctx, decide...)
-	}
-	if err != nil {
-		return shared.WithJournals(ctx, s.Run, err)
-	}
-	if resumes || s.Migration.ServerChange != nil {
-		return cmp.Or(changeServer(ctx, o, s), errServerChanged)
-	}
-	return shared.WithJournals(ctx, s.Run, s.Do(ctx, change...))
-}
-
-// applyPlan makes a plan, has it approved and carries it out.
-func applyPlan(ctx context.Context, cluster *inventory.Cluster, o Options, replaces []string) (report *Report, changes int, err error) {
-	operation := "apply"
+func applyOrReplace(ctx context.Context, cluster *inventory.Cluster, o Options, replaces []string) (*Report, error) {
+	begun, operation := time.Now(), "apply"
 	if len(replaces) > 0 {
 		operation = "replace"
 	}
-	s, err := begin(operation, cluster, o)
+	o = o.withDefaults()
+	how := o.forApply(cluster)
+	how.Begin = func() (*converge.State, func(), error) {
+		s, err := begin(operation, cluster, o)
+		if err != nil {
+			return nil, nil, err
+		}
+		s.Replaces = replaces
+		return s, func() { finish(s, o) }, nil
+	}
+	// The next run reports the status. This one records the baselines.
+	how.Migrated = func(ctx context.Context, s *converge.State) { verified(ctx, s) }
+	var report *Report
+	how.Conclude = func(ctx context.Context, s *converge.State, result applyResult) {
+		report = newReport(ctx, s, o, result)
+	}
+	changes, err := runApply(ctx, how)
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
-	s.Replaces = replaces
-	creates, show := false, o.Show
-	var kubernetes kube.Service
-	o.Show = func(p *plan.Plan) { // before the first change
-		if !p.Empty() {
-			kubernetes = s.Kubernetes.ControlPlane().Service(ctx)
-		}
-		if creates = len(s.Kubernetes.ControlPlane().Members.Leaving)+len(s.Only(func(h *engine.Host) bool { return h.Facts.Record.ClusterID != "" })) == 0; show != nil {
-			show(p)
-		}
-	}
-	defer finish(s, o)
-	if err := carryOut(ctx, o, s); err != nil {
-		if errors.Is(err, engine.ErrDeclined) {
-			return nil, s.Changes(), ErrDeclined
-		}
-		if creates {
-			warnOfOpenPoints(s)
-		}
-		return nil, s.Changes(), err
-	}
-	if s.Ledger.RememberVerified(ctx) {
-		if err := s.Do(ctx, engine.Once("history/verified", failOnLostWrites(s))); err != nil {
-			return nil, s.Changes(), shared.WithJournals(ctx, s.Run, err)
-		}
-	}
-	s.Ledger.RememberKubernetes(ctx, s.Observer.Readings)
-	warnOfRivals(s)
-	warnOfClearSnapshots(s)
-	if err := endRestore(ctx, s); err != nil {
-		return nil, s.Changes(), shared.WithJournals(ctx, s.Run, err)
-	}
-	if err := shared.StillWorks(ctx, s, kubernetes); err != nil {
-		return nil, s.Changes(), err
-	}
-	if err := shared.Incomplete(ctx, s); err != nil {
-		s.Baselines.Keep(ctx)
-		return nil, s.Changes(), err
-	}
-	report = &Report{Status: verified(ctx, s), OutdatedLists: s.Kubernetes.OutdatedLists}
-	if creates {
+	report.Changes, report.Elapsed = changes, time.Since(begun)
+	return report, nil
+}
+
+func (o Options) forApply(cluster *inventory.Cluster) applyOptions {
+	return applyOptions{Confirm: o.Confirm, Show: o.Show, Approved: o.Approved, NewCluster: o.NewCluster, Guards: o.guards(cluster)}
+}
+
+func newReport(ctx context.Context, s *converge.State, o Options, result applyResult) *Report {
+	report := &Report{Status: verified(ctx, s), OutdatedLists: s.Kubernetes.OutdatedLists, Endpoints: result.Endpoints}
+	if result.Created {
 		report.Open = findingsOf(openPoints(s))
-	} else if len(s.Kubernetes.ControlPlane().Members.Leaving) > 0 || len(replaces) == 0 &&
-		slices.ContainsFunc(s.Approval.Plan.Changes, isPromotion) {
-		for _, h := range cluster.Hosts {
-			report.Endpoints = append(report.Endpoints, h.ClientURL())
-		}
 	}
 	if o.AskKubernetes {
 		report.awaitHealth(ctx, s, o)
 	}
-	return report, s.Changes(), nil
+	return report
 }
 
 // settleTime covers the next attempt of a kube-apiserver to reach a member that was away, and its next lease.
@@ -359,7 +473,8 @@ func warnOfOpenPoints(s *converge.State) {
 }
 
 // warnOfRivals names an etcd that a person has only stopped to make room for a member.
-func warnOfRivals(s *converge.State) {
+func (a *applying) warnOfRivals(context.Context) {
+	s := a.s
 	for _, h := range s.Hosts {
 		for _, r := range collector.Rivals(h.Facts, h.Want.Member) {
 			f := r.Finding(h.Name)

@@ -65,7 +65,8 @@ func encryptAdopted(ctx context.Context, s *converge.State) {
 }
 
 // warnOfClearSnapshots names the snapshots on the workstation from before the recipient was set.
-func warnOfClearSnapshots(s *converge.State) {
+func (a *applying) warnOfClearSnapshots(context.Context) {
+	s := a.s
 	if s.Cluster.Backup.EncryptTo() == "" {
 		return
 	}

@@ -18,41 +18,97 @@ import (
 	"muster/provision/inventory"
 )
 
-// renewalSteps is how a renewal begins. It can leave out a minority of the hosts.
-func renewalSteps(r *rotation.Rotation) []engine.Step {
-	connect := engine.EachHostOr("connect", func(ctx context.Context, h *engine.Host) error {
-		if h.Remote != nil { // it was asked whether a renewal is due
-			return nil
-		}
-		return engine.Connect(ctx, h)
-	}, r.Omissions.WithoutFailed)
-	steps := append([]engine.Step{connect, engine.Once("lock", r.Lock)}, shared.ReadSteps(r.State, "facts", converge.ReadFacts)...)
-	return append(steps, engine.Once("preflight", func(ctx context.Context) error {
-		if err := leaveOutLost(ctx, r.State); err != nil {
-			return err
-		}
-		if err := r.LeaveOutUnfit(); err != nil {
-			return err
-		}
-		return r.CheckMembers(ctx)
-	}))
+// renewalSteps renew the leaves that are due. They can leave out a minority of the hosts. everywhere
+// says that all leaves of all hosts are renewed.
+func renewalSteps(s *converge.State, r *rotation.Rotation, due func(path string, expires time.Time) bool, everywhere bool) engine.Step {
+	var kubernetes kube.Service
+	return engine.Group(
+		engine.EachHostOr("connect", connectAgain, s.Omissions.WithoutFailed),
+		engine.Once("lock", s.Lock),
+		shared.ReadSteps(s, "facts", converge.ReadFacts),
+		engine.Once("preflight", func(ctx context.Context) error {
+			if err := leaveOutLost(ctx, s); err != nil {
+				return err
+			}
+			if err := r.LeaveOutUnfit(); err != nil {
+				return err
+			}
+			return r.CheckMembers(ctx)
+		}),
+		engine.Once("certificates", shared.Noting(s, &kubernetes, r.RenewCertificates(due))),
+		engine.Once("take up", r.RollCertificates),
+		engine.Once("ready", s.Members.AwaitReady),
+		engine.Once("verify", s.Verifier.Verify),
+		shared.DeliverSteps(s),
+		engine.If(everywhere, engine.Call(func(context.Context) { noteShared(s) })),
+		engine.Call(func(ctx context.Context) { presentNewCertificate(ctx, s) }),
+		engine.Call(func(ctx context.Context) { s.Ledger.RememberKubernetes(ctx, s.Observer.Readings) }),
+		shared.StillWorksStep(s.Run, &kubernetes),
+		engine.When(func() bool { return s.Omissions.Incomplete() == nil }, engine.Call(s.Baselines.Keep)),
+	)
 }
 
-// openSteps is how a replacement of the CA begins. It needs every host: a member that misses a phase
-// is cut off from the others.
-func openSteps(r *rotation.Rotation) []engine.Step {
-	look, _ := shared.APIServerSteps(r.State)
-	steps := append([]engine.Step{
+func connectAgain(ctx context.Context, h *engine.Host) error {
+	if h.Remote != nil { // it was asked whether a renewal is due
+		return nil
+	}
+	return engine.Connect(ctx, h)
+}
+
+// rotationSteps rotate the CA up to a phase. They need every host: a member that misses a phase is cut off from the others.
+func rotationSteps(s *converge.State, r *rotation.Rotation, until pki.Phase) []engine.Step {
+	var kubernetes kube.Service
+	issues := until != pki.Trusting
+	drops := issues && until != pki.Issuing
+	ends := drops && until != pki.Dropping
+	return []engine.Step{
 		engine.EachHost("connect", engine.Connect),
-		engine.Once("lock", r.Lock),
+		engine.Once("lock", s.Lock),
 		engine.EachHost("facts", converge.ReadFacts),
-	}, look...)
-	return append(steps, engine.Once("preflight", func(ctx context.Context) error {
-		if err := leaveOutLost(ctx, r.State); err != nil {
-			return err
-		}
-		return r.CheckMembers(ctx)
-	}))
+		shared.LookAtAPIServersStep(s.Run),
+		engine.Once("preflight", func(ctx context.Context) error {
+			if err := leaveOutLost(ctx, s); err != nil {
+				return err
+			}
+			return r.CheckMembers(ctx)
+		}),
+		engine.Once("new CA", r.CheckShared(until)),
+		engine.Once("new CA", shared.Noting(s, &kubernetes, r.StartRotation)),
+		engine.When(func() bool { return !r.HasExpired() }, healthSteps(s)),
+		phaseSteps(s, r, pki.Trusting, engine.Once("trust the new CA", r.TrustNewCA)),
+		engine.If(issues, phaseSteps(s, r, pki.Issuing,
+			engine.Once("switch to the new CA", r.SwitchCA),
+			engine.Once("take up", r.RollCertificates),
+		)),
+		engine.If(drops, phaseSteps(s, r, pki.Dropping,
+			engine.Once("prove the new CA", r.ProveNewLeaves),
+			engine.Once("drop the old CA", r.DropOldCA),
+			engine.Once("look for its key", r.FindOldKeys),
+		)),
+		engine.If(ends, engine.Once("archive the old CA", r.EndRotation)),
+		shared.StillWorksStep(s.Run, &kubernetes),
+		engine.Silent(func(ctx context.Context) error { return shared.Incomplete(ctx, s) }),
+	}
+}
+
+func healthSteps(s *converge.State) engine.Step {
+	return engine.Group(engine.Once("ready", s.Members.AwaitReady), engine.Once("verify", s.Verifier.Verify))
+}
+
+// phaseSteps follows the steps of a phase by the verification of the cluster, and gives the kube-apiservers its files.
+// With expired certificates, none of those can become ready before all of its stores have new ones.
+func phaseSteps(s *converge.State, r *rotation.Rotation, phase pki.Phase, steps ...engine.Step) engine.Step {
+	return engine.Later(func() engine.Step {
+		// An earlier run has proved the phases before the one that it has reached.
+		proved := r.CA.Phase == pki.Issuing && phase == pki.Trusting || r.CA.Phase == pki.Dropping && phase != pki.Dropping
+		lacksStore := r.HasExpired() && (phase == pki.Trusting || phase == pki.Issuing && len(s.Cluster.Siblings()) > 0)
+		return engine.If(!proved,
+			engine.Group(steps...),
+			engine.If(!r.HasExpired() || phase != pki.Trusting, healthSteps(s)),
+			shared.DeliverSteps(s),
+			engine.If(!lacksStore, shared.ControlPlaneStep(s.Run, s.Kubernetes.ControlPlane().LoadCA)),
+		)
+	})
 }
 
 // leaveOutLost lets expired certificates be renewed, and a CA without a key be replaced, although
@@ -212,85 +268,22 @@ func RotateSharedCA(ctx context.Context, clusters []*inventory.Cluster, options 
 }
 
 func rotate(ctx context.Context, cluster *inventory.Cluster, o Options, until pki.Phase, follows bool) (*CertificateReport, error) {
-	return certificates(ctx, "certs rotate-ca", cluster, o, func(r *rotation.Rotation, kubernetes *kube.Service) error {
-		r.Follows, r.Prepared = follows, o.Prepared
-		start := engine.Once("new CA", shared.Noting(r.State, kubernetes, r.StartRotation))
-		if err := r.Do(ctx, append(openSteps(r), engine.Once("new CA", r.CheckShared(until)), start)...); err != nil {
-			return err
-		}
-		healthy := []engine.Step{engine.Once("ready", r.Members.AwaitReady), engine.Once("verify", r.Verifier.Verify)}
-		if !r.HasExpired() {
-			if err := r.Do(ctx, healthy...); err != nil {
-				return err
-			}
-		}
-		for _, phase := range []struct {
-			phase pki.Phase
-			steps []engine.Step
-		}{
-			{pki.Trusting, []engine.Step{engine.Once("trust the new CA", r.TrustNewCA)}},
-			{pki.Issuing, []engine.Step{engine.Once("switch to the new CA", r.SwitchCA), engine.Once("take up", r.RollCertificates)}},
-			{pki.Dropping, []engine.Step{
-				engine.Once("prove the new CA", r.ProveNewLeaves),
-				engine.Once("drop the old CA", r.DropOldCA),
-				engine.Once("look for its key", r.FindOldKeys),
-			}},
-		} {
-			proved := r.CA.Phase == pki.Issuing && phase.phase == pki.Trusting || r.CA.Phase == pki.Dropping && phase.phase != pki.Dropping
-			if !proved { // by an earlier run
-				steps := phase.steps
-				if !r.HasExpired() || phase.phase != pki.Trusting {
-					steps = append(steps, healthy...)
-				}
-				if err := r.Do(ctx, append(steps, clientSteps(r, phase.phase)...)...); err != nil {
-					return err
-				}
-			}
-			if phase.phase == until {
-				return nil
-			}
-		}
-		return r.Do(ctx, engine.Once("archive the old CA", r.EndRotation))
-	})
-}
-
-// clientSteps give the kube-apiservers the files of a phase. With expired certificates, none can become
-// ready before all of its stores have new ones.
-func clientSteps(r *rotation.Rotation, phase pki.Phase) []engine.Step {
-	_, deliver := shared.APIServerSteps(r.State)
-	if r.HasExpired() && (phase == pki.Trusting || phase == pki.Issuing && len(r.Cluster.Siblings()) > 0) {
-		return deliver
-	}
-	return append(deliver, shared.ControlPlaneSteps(r.State, r.Kubernetes.ControlPlane().LoadCA)...)
-}
-
-// certificates runs an operation on certificates.
-func certificates(
-	ctx context.Context, operation string, cluster *inventory.Cluster, o Options, do func(*rotation.Rotation, *kube.Service) error,
-) (*CertificateReport, error) {
 	begun := time.Now()
 	o = o.withDefaults()
-	s, err := begin(operation, cluster, o)
+	s, err := begin("certs rotate-ca", cluster, o)
 	if err != nil {
 		return nil, err
 	}
 	defer finish(s, o)
-	r := &rotation.Rotation{State: s}
-	var kubernetes kube.Service
-	if err := do(r, &kubernetes); err != nil {
-		return nil, shared.WithJournals(ctx, r.Run, err)
+	r := &rotation.Rotation{State: s, Follows: follows, Prepared: o.Prepared}
+	if err := s.Do(ctx, rotationSteps(s, r, until)...); err != nil {
+		return nil, shared.Explain(ctx, s.Run, err)
 	}
-	if err := shared.StillWorks(ctx, s, kubernetes); err != nil {
-		return nil, err
-	}
-	if err := shared.Incomplete(ctx, s); err != nil {
-		return nil, err
-	}
-	rotation, err := r.PKI.Rotation(ctx)
+	reached, err := s.PKI.Rotation(ctx)
 	if err != nil {
 		return nil, err
 	}
-	report := &CertificateReport{Changes: r.Changes(), Elapsed: time.Since(begun), Phase: rotation.Phase, Status: verified(ctx, s)}
+	report := &CertificateReport{Changes: s.Changes(), Elapsed: time.Since(begun), Phase: reached.Phase, Status: verified(ctx, s)}
 	if report.Phase == pki.Settled { // until then status reports the rotation itself
 		report.Remaining = remaining(ctx, s, o)
 	}

@@ -7,13 +7,13 @@ import (
 	"slices"
 	"time"
 
+	"muster/pki"
 	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/operation/rotation"
 	"muster/provision/internal/step/apiserver"
-	"muster/provision/internal/step/kube"
 	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
 )
@@ -65,36 +65,34 @@ func runRenewal(ctx context.Context, cluster *inventory.Cluster, o Options, whic
 	defer finish(s, o)
 	r := &rotation.Rotation{State: s, KeepNames: !which.All}
 	var unreachable []error
+	var reached *pki.Rotation
 	due := which.All
-	if !due {
-		err = r.Do(ctx, engine.Once("look", func(ctx context.Context) error {
+	err = s.Do(ctx,
+		engine.If(!due, engine.Once("look", func(ctx context.Context) error {
 			unreachable = glance(ctx, s)
 			look := rotation.Rotation{State: s, KeepNames: true, Due: &due}
 			return look.RenewCertificates(which.dueIn(cluster))(ctx)
-		}))
+		})),
+		engine.When(func() bool { return due },
+			engine.Call(func(context.Context) { unreachable = nil }), // the renewal connects again
+			renewalSteps(s, r, which.dueIn(cluster), which.All && which.Host == ""),
+		),
+		engine.Silent(func(ctx context.Context) error { return shared.Incomplete(ctx, s) }),
+		engine.If(!o.ByHand, engine.Call(s.Ledger.RememberRenewal)),
+		engine.Silent(func(ctx context.Context) error {
+			found, err := s.PKI.Rotation(ctx)
+			if err == nil {
+				reached = &found
+			}
+			return err
+		}),
+		engine.If(watch != nil, engine.Once("status",
+			func(ctx context.Context) error { return firstLook(ctx, s, watch, unreachable, due) })),
+	)
+	if reached == nil {
+		return nil, shared.WithJournals(ctx, s.Run, err)
 	}
-	if err == nil && due {
-		unreachable, err = nil, renew(ctx, r, which)
-	}
-	if err != nil {
-		return nil, shared.WithJournals(ctx, r.Run, err)
-	}
-	if err := shared.Incomplete(ctx, s); err != nil {
-		return nil, err
-	}
-	if !o.ByHand {
-		s.Ledger.RememberRenewal(ctx)
-	}
-	phase, err := r.PKI.Rotation(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if watch != nil {
-		err = r.Do(ctx, engine.Once("status", func(ctx context.Context) error {
-			return firstLook(ctx, s, watch, unreachable, due)
-		}))
-	}
-	return &CertificateReport{Changes: r.Changes(), Elapsed: time.Since(begun), Phase: phase.Phase}, shared.WithJournals(ctx, r.Run, err)
+	return &CertificateReport{Changes: s.Changes(), Elapsed: time.Since(begun), Phase: reached.Phase}, shared.WithJournals(ctx, s.Run, err)
 }
 
 // glance connects to the hosts and reads them. It returns, in their order, why that has failed.
@@ -124,31 +122,6 @@ func firstLook(ctx context.Context, s *converge.State, watch *dailyJob, unreacha
 		return err
 	}
 	return engine.Local(errNotHealthy)
-}
-
-func renew(ctx context.Context, r *rotation.Rotation, which Renewal) error {
-	var kubernetes kube.Service
-	_, deliver := shared.APIServerSteps(r.State)
-	steps := append(renewalSteps(r),
-		engine.Once("certificates", shared.Noting(r.State, &kubernetes, r.RenewCertificates(which.dueIn(r.Cluster)))),
-		engine.Once("take up", r.RollCertificates),
-		engine.Once("ready", r.Members.AwaitReady),
-		engine.Once("verify", r.Verifier.Verify))
-	if err := r.Do(ctx, append(steps, deliver...)...); err != nil {
-		return err
-	}
-	if which.All && which.Host == "" {
-		noteShared(r.State)
-	}
-	presentNewCertificate(ctx, r.State)
-	r.Ledger.RememberKubernetes(ctx, r.Observer.Readings)
-	if err := shared.StillWorks(ctx, r.State, kubernetes); err != nil {
-		return err
-	}
-	if r.Omissions.Incomplete() == nil {
-		r.Baselines.Keep(ctx)
-	}
-	return nil
 }
 
 // RenewalAdvice says how to keep the certificates of a cluster from expiring.

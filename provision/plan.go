@@ -30,10 +30,10 @@ import (
 )
 
 // planSteps determine what is to be done on hosts whose state is known. They change nothing.
-func planSteps(o Options, s *converge.State) []engine.Step {
+func planSteps(o applyOptions, s *converge.State) engine.Step {
 	var seen *collector.Result
 	var installed map[string]string
-	return []engine.Step{
+	return engine.Group(
 		engine.Once("survey", func(ctx context.Context) error {
 			s.Members.Former = nil
 			seen = shared.FindCauses(ctx, s)
@@ -54,7 +54,7 @@ func planSteps(o Options, s *converge.State) []engine.Step {
 			if err := s.Checks.Preflight(ctx); err != nil {
 				return withFindingFix(s, err)
 			}
-			if installed, err = shared.CheckReleases(ctx, s, o.guards(s.Cluster)); err != nil {
+			if installed, err = shared.CheckReleases(ctx, s, o.Guards); err != nil {
 				return err
 			}
 			return checkBackupOwner(ctx, s, seen)
@@ -66,12 +66,12 @@ func planSteps(o Options, s *converge.State) []engine.Step {
 				return engine.Errors{{Step: "preflight", Err: withFindingFix(s, err)}}
 			}
 			if err == nil {
-				err = shared.ForeseeRetention(ctx, s, o.guards(s.Cluster))
+				err = shared.ForeseeRetention(ctx, s, o.Guards)
 				s.Approval.Plan.Overview, s.Approval.Plan.Risks = overview(ctx, s, installed), s.Risks.OfPlan()
 			}
 			return err
 		}),
-	}
+	)
 }
 
 // Plan says what Apply would do. It only reads: nothing is locked, and no file or certificate is
@@ -86,20 +86,27 @@ func Plan(ctx context.Context, cluster *inventory.Cluster, o Options) (*plan.Pla
 		return nil, err
 	}
 	defer finish(s, o)
-	steps := append([]engine.Step{shared.ConnectStep(s)}, shared.ReadSteps(s, "look", converge.ReadFacts)...)
-	if err := s.Do(ctx, steps...); err != nil {
+	return planOnly(ctx, s, o.forApply(cluster))
+}
+
+// planOnly takes the steps of muster plan. If hosts were left out, the plan for the others comes with the error.
+func planOnly(ctx context.Context, s *converge.State, o applyOptions) (*plan.Plan, error) {
+	var toClear []*engine.Host
+	err := s.Do(ctx,
+		shared.ConnectStep(s),
+		shared.ReadSteps(s, "look", converge.ReadFacts),
+		engine.Call(func(ctx context.Context) { toClear = unformed(ctx, s) }),
+		engine.When(func() bool { return len(toClear) == 0 },
+			planSteps(o, s),
+			// An old checkout must not pass for an ordinary change.
+			engine.When(func() bool { return s.Migration.ServerChange != nil }, engine.Once("permit", s.Migration.PermitServerChange)),
+		),
+	)
+	if err != nil {
 		return nil, shared.WithJournals(ctx, s.Run, err)
 	}
-	if hosts := unformed(ctx, s); len(hosts) > 0 {
-		return planClearing(s, hosts), nil
-	}
-	if err := s.Do(ctx, planSteps(o, s)...); err != nil {
-		return nil, shared.WithJournals(ctx, s.Run, err)
-	}
-	if s.Migration.ServerChange != nil { // an old checkout must not pass for an ordinary change
-		if err := s.Do(ctx, engine.Once("permit", s.Migration.PermitServerChange)); err != nil {
-			return nil, shared.WithJournals(ctx, s.Run, err)
-		}
+	if len(toClear) > 0 {
+		return planClearing(s, toClear), nil
 	}
 	if f, sick := s.Observer.Findings.Having(diagnosis.Unexplained).First(); sick {
 		s.Report(engine.Warning, "plan", "", f.Where+": "+f.What+"; "+f.Remedy)
@@ -214,7 +221,7 @@ func lacksIDs(h *engine.Host) bool { return h.Facts.Record.ClusterID == "" }
 
 // refuseExisted refuses to create a cluster of which the workstation or the backup place shows
 // that it existed: its clients would take the empty one for it.
-func refuseExisted(o Options, s *converge.State, seen *collector.Result) error {
+func refuseExisted(o applyOptions, s *converge.State, seen *collector.Result) error {
 	if o.NewCluster || !shared.NeverInstalled(s) {
 		return nil
 	}
@@ -327,7 +334,7 @@ func planClearing(s *converge.State, hosts []*engine.Host) *plan.Plan {
 }
 
 // clearUnformed clears the hosts of a cluster that has never formed.
-func clearUnformed(o Options, s *converge.State) func(context.Context) error {
+func clearUnformed(o applyOptions, s *converge.State) func(context.Context) error {
 	return func(ctx context.Context) error {
 		hosts := unformed(ctx, s)
 		if len(hosts) == 0 {

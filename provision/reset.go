@@ -57,39 +57,96 @@ func (o ResetOptions) tellKept(r *removal.Removal) {
 	}
 }
 
-// resetSteps returns what Reset does, in order.
-func resetSteps(o ResetOptions, last *lastSave) []engine.Step {
-	r := last.Removal
-	look, _ := shared.APIServerSteps(r.State)
-	steps := append([]engine.Step{
+// resetSteps returns what reset does, in order.
+func resetSteps(s *converge.State, o ResetOptions) []engine.Step {
+	r := o.removal(s, "")
+	last := &lastSave{Removal: r}
+	return []engine.Step{
 		engine.EachHost("connect", engine.Connect),
-		engine.Once("lock", r.Lock),
+		engine.Once("lock", s.Lock),
 		engine.EachHost("facts", converge.ReadFactsAndTimeDisk),
-	}, look...)
-	steps = append(steps,
+		shared.LookAtAPIServersStep(s.Run),
 		engine.Once("preflight", r.Preflight),
-		engine.Once("survey", func(ctx context.Context) error {
-			return errors.Join(r.AskMembers(ctx), spareAPIServers(ctx, r))
-		}),
+		engine.Once("survey", func(ctx context.Context) error { return errors.Join(r.AskMembers(ctx), spareAPIServers(ctx, r)) }),
 		engine.Once("look", r.Look),
 		engine.Once("permit", last.announce),
 		engine.Once("confirm", r.Confirm(o.Confirm)),
-	)
-	if o.Data {
-		steps = append(steps, engine.Once("save", last.run))
-	}
-	steps = append(steps,
+		engine.If(o.Data, engine.Once("save", last.run)),
 		engine.EachHost("backups/remove", removal.RemoveBackup),
 		engine.EachHost("stop", removal.StopMember),
 		engine.EachHost("files/remove", r.RemoveFiles),
-	)
-	if len(look) > 0 {
-		steps = append(steps, engine.Once("delivered files", apiserver.Remove(r.Run, r.PKI)))
+		engine.If(len(s.Cluster.Callers()) > 0, engine.Once("delivered files", apiserver.Remove(s.Run, s.PKI))),
+		engine.If(o.Data, engine.EachHost("data", r.RemoveData)),
+		engine.Call(func(context.Context) { o.tellKept(r) }),
+		engine.Call(func(context.Context) { o.tellSaved(last.file) }),
+		engine.Silent(func(context.Context) error { return o.endCluster(s, r) }),
 	}
-	if o.Data {
-		steps = append(steps, engine.EachHost("data", r.RemoveData))
+}
+
+// removeSteps returns what remove does, in order.
+func removeSteps(s *converge.State, o ResetOptions, host string) []engine.Step {
+	r := o.removal(s, host)
+	var kubernetes kube.Service
+	return []engine.Step{
+		engine.Once("connect", s.Omissions.ConnectPresent),
+		engine.Once("lock", s.Lock),
+		engine.EachHost("facts", converge.ReadFactsAndTimeDisk),
+		engine.Once("preflight", func(ctx context.Context) error {
+			if err := r.Preflight(ctx); err != nil {
+				return err
+			}
+			return checkCluster(ctx, s)
+		}),
+		engine.Once("look", r.Look),
+		engine.Once("survey", r.AskMembers),
+		engine.Once("check", r.CheckLeaving(host)),
+		engine.Once("permit", r.AnnounceRemove),
+		engine.Once("confirm", r.Confirm(o.Confirm)),
+		engine.Once("leave", shared.Noting(s, &kubernetes, r.Leave(host))),
+		engine.EachHost("backups/remove", removal.RemoveBackup),
+		engine.EachHost("stop", removal.StopMember),
+		engine.EachHost("files/remove", r.RemoveFiles),
+		engine.If(o.Data, engine.EachHost("data", r.RemoveData)),
+		engine.Call(func(context.Context) { o.tellKept(r) }),
+		engine.Call(func(context.Context) { forgetMember(s.Ledger, host) }),
+		engine.Call(s.Ledger.RememberFormer),
+		shared.StillWorksStep(s.Run, &kubernetes),
 	}
-	return steps
+}
+
+func (o ResetOptions) tellSaved(file string) {
+	if file != "" && o.Saved != nil {
+		o.Saved(file)
+	}
+}
+
+// endCluster notes in the state file that the data is deleted. A reset with an inventory of some hosts does not end the cluster.
+func (o ResetOptions) endCluster(s *converge.State, r *removal.Removal) error {
+	elsewhere := r.Outlived() || collector.Remembered(s.Cluster).OrZero().Unlisted > 0
+	if elsewhere && o.Elsewhere != nil {
+		o.Elsewhere()
+	}
+	if !o.Data || elsewhere {
+		return nil
+	}
+	s.Ledger.ForgetCluster()
+	return s.Copy.End()
+}
+
+// checkCluster refuses hosts that have another cluster.
+func checkCluster(ctx context.Context, s *converge.State) error {
+	seen := s.Observer.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, SkipDataSources: true})
+	s.Observer.Findings = slices.DeleteFunc(seen.Findings, func(f diagnosis.Finding) bool { // a copy is no member, and needs this command
+		m := seen.Of(f.Where).Facts.OrZero().Mismatch
+		return m != nil && m.Copy
+	})
+	return shared.RefuseOtherCluster(s)
+}
+
+func forgetMember(ledger *converge.Ledger, host string) {
+	ledger.UpdateMembers(func(e *workstation.Ledger) {
+		e.SetMembers(slices.DeleteFunc(slices.Clone(e.Members), func(m workstation.Member) bool { return m.Name == host }))
+	})
 }
 
 // spareAPIServers leaves the certificates on the machines whose kube-apiserver outlives the hosts of the inventory.
@@ -123,28 +180,7 @@ func Reset(ctx context.Context, cluster *inventory.Cluster, o Options, reset Res
 	if len(cluster.Resources()) > 0 && len(cluster.Siblings()) == 0 {
 		s.APIServers = nil // they need their certificates for the main store
 	}
-	r := reset.removal(s, "")
-	last := &lastSave{Removal: r}
-	if err := r.Do(ctx, resetSteps(reset, last)...); err != nil {
-		if errors.Is(err, ErrDeclined) {
-			return 0, ErrDeclined
-		}
-		return r.Changes(), shared.WithJournals(ctx, r.Run, err)
-	}
-	reset.tellKept(r)
-	if last.file != "" && reset.Saved != nil {
-		reset.Saved(last.file)
-	}
-	// A reset with an inventory of some hosts does not end the cluster.
-	elsewhere := r.Outlived() || collector.Remembered(cluster).OrZero().Unlisted > 0
-	if elsewhere && reset.Elsewhere != nil {
-		reset.Elsewhere()
-	}
-	if reset.Data && !elsewhere {
-		s.Ledger.ForgetCluster()
-		return r.Changes(), s.Copy.End()
-	}
-	return r.Changes(), nil
+	return runRemoval(ctx, s.Run, resetSteps(s, reset))
 }
 
 // Remove takes one host out of a running cluster: it transfers the leadership, removes the member
@@ -166,47 +202,12 @@ func Remove(ctx context.Context, cluster *inventory.Cluster, o Options, host str
 		return 0, err
 	}
 	s.Members.CA, s.Members.Client, s.Replaces = ca, client, []string{host}
-	r := reset.removal(s, host)
-	var kubernetes kube.Service
-	steps := []engine.Step{
-		engine.Once("connect", s.Omissions.ConnectPresent),
-		engine.Once("lock", s.Lock),
-		engine.EachHost("facts", converge.ReadFactsAndTimeDisk),
-		engine.Once("preflight", func(ctx context.Context) error {
-			if err := r.Preflight(ctx); err != nil {
-				return err
-			}
-			s.Observer.Findings = s.Observer.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, SkipDataSources: true}).Findings
-			s.Observer.Findings = slices.DeleteFunc(s.Observer.Findings, func(f diagnosis.Finding) bool {
-				// a copy is no member, and needs this command
-				m := s.Observer.Readings.Of(f.Where).Facts.OrZero().Mismatch
-				return m != nil && m.Copy
-			})
-			return shared.RefuseOtherCluster(s)
-		}),
-		engine.Once("look", r.Look),
-		engine.Once("survey", r.AskMembers),
-		engine.Once("check", r.CheckLeaving(host)),
-		engine.Once("permit", r.AnnounceRemove),
-		engine.Once("confirm", r.Confirm(reset.Confirm)),
-		engine.Once("leave", shared.Noting(s, &kubernetes, r.Leave(host))),
-		engine.EachHost("backups/remove", removal.RemoveBackup),
-		engine.EachHost("stop", removal.StopMember),
-		engine.EachHost("files/remove", r.RemoveFiles),
+	return runRemoval(ctx, s.Run, removeSteps(s, reset, host))
+}
+
+func runRemoval(ctx context.Context, r *engine.Run, steps []engine.Step) (changes int, err error) {
+	if err = r.Do(ctx, steps...); errors.Is(err, ErrDeclined) {
+		return 0, ErrDeclined
 	}
-	if reset.Data {
-		steps = append(steps, engine.EachHost("data", r.RemoveData))
-	}
-	if err := r.Do(ctx, steps...); err != nil {
-		if errors.Is(err, ErrDeclined) {
-			return 0, ErrDeclined
-		}
-		return r.Changes(), shared.WithJournals(ctx, r.Run, err)
-	}
-	reset.tellKept(r)
-	s.Ledger.UpdateMembers(func(e *workstation.Ledger) {
-		e.SetMembers(slices.DeleteFunc(slices.Clone(e.Members), func(m workstation.Member) bool { return m.Name == host }))
-	})
-	s.Ledger.RememberFormer(ctx)
-	return r.Changes(), shared.StillWorks(ctx, s, kubernetes)
+	return r.Changes(), shared.Explain(ctx, r, err)
 }

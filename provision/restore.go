@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"slices"
 	"strings"
@@ -55,9 +56,10 @@ type RestoreOptions struct {
 
 // restoreSteps returns what Restore does on the locked hosts, in order. Everything that can fail for a
 // known reason comes before the members stop, with every server.
-func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *ControlPlane) []engine.Step {
+func restoreSteps(s *restore.Restore, how RestoreOptions, guards shared.Guards, conclude restoreConclusion) []engine.Step {
 	var kubernetes kube.Service
-	steps := []engine.Step{
+	var restarts kube.Outcome
+	return []engine.Step{
 		engine.EachHost("facts", converge.ReadFactsAndTimeDisk),
 		engine.Once("resume", func(ctx context.Context) error {
 			if how.File == "" {
@@ -77,7 +79,7 @@ func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *C
 			if err := s.Preflight(ctx); err != nil || s.Recovers { // recover has checked the releases before it stopped the members
 				return err
 			}
-			_, err := shared.CheckReleases(ctx, s.State, o.guards(s.Cluster))
+			_, err := shared.CheckReleases(ctx, s.State, guards)
 			return err
 		}),
 		engine.Once("examine", s.FindPresent),
@@ -96,19 +98,17 @@ func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *C
 			if s.Recovers || !s.Begins() { // the operator has agreed before the members stopped
 				return nil
 			}
-			return cmp.Or(shared.ForeseeOtherServer(ctx, s.State), shared.ForeseeRetention(ctx, s.State, o.guards(s.Cluster)))
+			return cmp.Or(shared.ForeseeOtherServer(ctx, s.State), shared.ForeseeRetention(ctx, s.State, guards))
 		}),
 		engine.Once("confirm", s.Confirm(how.Confirm)),
 		engine.Once("certificates", shared.Noting(s.State, &kubernetes, s.MakeCertificates)),
-	}
-	steps = append(steps, shared.InstallSteps(s.State,
-		engine.Once("save", s.SaveUnserved),
-		engine.Once("revision", s.RaiseAboveKnown),
-		engine.Once("distribute", s.Distribute),
-		engine.EachHost("snapshot", s.Upload),
-		engine.Once("build", s.Build),
-	)...)
-	steps = append(steps,
+		shared.InstallSteps(s.State,
+			engine.Once("save", s.SaveUnserved),
+			engine.Once("revision", s.RaiseAboveKnown),
+			engine.Once("distribute", s.Distribute),
+			engine.EachHost("snapshot", s.Upload),
+			engine.Once("build", s.Build),
+		),
 		engine.EachHost("unit", switchover.TryUnit),
 		engine.Once("identify", s.Identify),
 		engine.Once("save", s.SavePresent),
@@ -125,22 +125,45 @@ func restoreSteps(s *restore.Restore, o Options, how RestoreOptions, restarts *C
 		engine.EachHost("backups", install.Backup),
 		engine.EachHost("tidy images", install.TidyImages),
 		engine.Once("deliver", deliverIfPossible(s.State)),
-		dropCachesStep(s, &kubernetes, restarts),
+		dropCachesStep(s, &kubernetes, &restarts),
 		engine.Once("save/replaced", s.SaveReplaced),
-	)
-	// The upload can take long. Until tidy the records have the snapshot, so the run after an interruption still names it.
-	keep := engine.Once("save/copy", func(ctx context.Context) error {
-		if s.Before != "" {
-			s.Members.CopyToHost(ctx, s.Before)
-		}
-		s.LogWayBack()
-		return ctx.Err()
-	})
-	return append(append(steps, shared.BackupSteps(s.State)...), keep, engine.EachHost("tidy", s.Tidy))
+		shared.BackupStep(s.State),
+		// The upload can take long. Until tidy the records have the snapshot, so the run after an interruption still names it.
+		engine.Once("save/copy", func(ctx context.Context) error {
+			if s.Before != "" {
+				s.Members.CopyToHost(ctx, s.Before)
+			}
+			s.LogWayBack()
+			return ctx.Err()
+		}),
+		engine.EachHost("tidy", s.Tidy),
+		engine.Call(func(ctx context.Context) { s.Ledger.RememberVerified(ctx) }),
+		engine.Call(func(ctx context.Context) { encryptWorkingCopy(ctx, s.State, how.File) }),
+		engine.Call(func(ctx context.Context) { conclude(ctx, newResult(s, restarts)) }),
+	}
+}
+
+// restoreResult is what a restore that has succeeded knows beyond the state of its run. The fields are as in provision.RestoreReport.
+type restoreResult struct {
+	Snapshot     snapshot.Contents
+	Revision     int64
+	Before       string
+	NewCA        bool
+	Moves        restore.Moves
+	ControlPlane kube.Outcome
+}
+
+// restoreConclusion is given the result while the hosts are still connected.
+type restoreConclusion func(context.Context, restoreResult)
+
+func newResult(s *restore.Restore, restarts kube.Outcome) restoreResult {
+	return restoreResult{
+		Snapshot: s.Saved, Revision: s.Contents.Revision, Before: s.Before, NewCA: s.NewCA, Moves: s.Moves(), ControlPlane: restarts,
+	}
 }
 
 // dropCachesStep restarts the control plane. A component that fails must not leave the restore unfinished.
-func dropCachesStep(s *restore.Restore, kubernetes *kube.Service, restarts *ControlPlane) engine.Step {
+func dropCachesStep(s *restore.Restore, kubernetes *kube.Service, restarts *kube.Outcome) engine.Step {
 	return engine.Once(kube.Step, func(ctx context.Context) error {
 		plane := s.Kubernetes.ControlPlane()
 		for _, url := range s.Moves().Gone {
@@ -221,7 +244,7 @@ func Restore(ctx context.Context, cluster *inventory.Cluster, o Options, how Res
 	o = o.withDefaults()
 	ctx = metered(ctx, o)
 	defer s.RemoveScratch()
-	err := readSource(ctx, cluster, o, how, s) // before any host is contacted
+	err := readSource(ctx, cluster, o.Log, how, s) // before any host is contacted
 	if err == nil {
 		s.State, err = begin("restore", cluster, o)
 	}
@@ -229,45 +252,55 @@ func Restore(ctx context.Context, cluster *inventory.Cluster, o Options, how Res
 		return nil, err
 	}
 	defer finish(s.State, o)
-	if err := s.Do(ctx, shared.LockSteps(s.State)...); err != nil {
+	if err := s.Do(ctx, shared.LockSteps(s.Run)); err != nil {
 		return nil, shared.WithJournals(ctx, s.Run, err)
 	}
-	return runRestore(ctx, begun, o, how, s)
+	report := &RestoreReport{}
+	if err := runRestore(ctx, s, how, o.guards(cluster), report.fill(s.State, o, begun)); err != nil {
+		return nil, err
+	}
+	return report, nil
+}
+
+// fill returns the end of a restore or a recovery.
+func (r *RestoreReport) fill(s *converge.State, o Options, begun time.Time) restoreConclusion {
+	return func(ctx context.Context, result restoreResult) {
+		*r = RestoreReport{
+			Snapshot: result.Snapshot, Revision: result.Revision, Changes: s.Changes(), Elapsed: time.Since(begun), Status: verified(ctx,
+				s),
+			Before: result.Before, Copy: s.Copy.Is, NewCA: result.NewCA, Moves: result.Moves, ControlPlane: result.ControlPlane,
+		}
+		r.Remaining = remaining(ctx, s, o) // ControlPlane tells of Kubernetes
+	}
 }
 
 // readSource checks a snapshot that is on the workstation.
-func readSource(ctx context.Context, cluster *inventory.Cluster, o Options, how RestoreOptions, s *restore.Restore) error {
+func readSource(ctx context.Context, cluster *inventory.Cluster, log *slog.Logger, how RestoreOptions, s *restore.Restore) error {
 	s.Source, s.CAKeyLost, s.MakesCopy, s.AskCopy = how.Source, how.NewCA, how.Copy, how.AskCopy
 	s.Source.File = how.File
 	if how.File == "" || isOnHost(cluster, how.File) {
 		return nil
 	}
-	return s.Read(ctx, how.Identity, o.Log)
+	return s.Read(ctx, how.Identity, log)
 }
 
-func runRestore(ctx context.Context, begun time.Time, o Options, how RestoreOptions, s *restore.Restore) (*RestoreReport, error) {
-	defer shared.Tidy(ctx, s.State, s.TidyTools)
+// runRestore takes the steps on the locked hosts.
+func runRestore(ctx context.Context, s *restore.Restore, how RestoreOptions, guards shared.Guards, conclude restoreConclusion) error {
+	defer shared.Tidy(ctx, s.Run, s.TidyTools)
 	shared.UseClient(s.State)
-	var restarts ControlPlane
-	if err := s.Do(ctx, restoreSteps(s, o, how, &restarts)...); err != nil {
-		if errors.Is(err, ErrDeclined) {
-			return nil, ErrDeclined
-		}
-		failure := shared.WithJournals(ctx, s.Run, err)
-		if ctx.Err() == nil {
-			_ = s.SaveReplaced(ctx) // the next run tries again
-		}
-		s.NoteWayBack()
-		return nil, failure
+	err := s.Do(ctx, restoreSteps(s, how, guards, conclude)...)
+	if err == nil {
+		return nil
 	}
-	s.Ledger.RememberVerified(ctx)
-	encryptWorkingCopy(ctx, s.State, how.File)
-	report := &RestoreReport{
-		Snapshot: s.Saved, Revision: s.Contents.Revision, Changes: s.Changes(), Elapsed: time.Since(begun), Status: verified(ctx, s.State),
-		Before: s.Before, Copy: s.Copy.Is, NewCA: s.NewCA, Moves: s.Moves(), ControlPlane: restarts,
+	if errors.Is(err, engine.ErrDeclined) {
+		return engine.ErrDeclined
 	}
-	report.Remaining = remaining(ctx, s.State, o) // ControlPlane tells of Kubernetes
-	return report, nil
+	failure := shared.WithJournals(ctx, s.Run, err)
+	if ctx.Err() == nil {
+		_ = s.SaveReplaced(ctx) // the next run tries again
+	}
+	s.NoteWayBack()
+	return failure
 }
 
 // remaining returns the problems that status reports after an operation, if the options ask for them.

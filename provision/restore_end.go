@@ -40,8 +40,8 @@ func endRestore(ctx context.Context, s *converge.State) error {
 		return nil
 	}
 	r := &restore.Restore{State: s}
-	defer shared.Tidy(ctx, s, r.TidyTools)
-	var restarts ControlPlane
+	defer shared.Tidy(ctx, s.Run, r.TidyTools)
+	var restarts kube.Outcome
 	return s.Do(ctx,
 		engine.EachHost("look", converge.ReadFacts),
 		engine.Once("resume", r.Resume),
@@ -103,8 +103,22 @@ func AbortRestore(ctx context.Context, cluster *inventory.Cluster, o Options) (*
 	}
 	defer finish(s, o)
 	shared.UseClient(s)
-	a := &restore.Abort{State: s}
 	report := &AbortReport{}
+	report.Aborted, err = runAbort(ctx, s, func(ctx context.Context) { report.Status = new(verified(ctx, s)) })
+	if err != nil {
+		return nil, err
+	}
+	report.Changes, report.Elapsed = s.Changes(), time.Since(begun)
+	if report.Status != nil {
+		report.Status.Findings = append(report.Status.Findings, remaining(ctx, s, o)...)
+	}
+	return report, nil
+}
+
+// runAbort takes the steps of restore --abort. aborted is false if no restore has stopped a member.
+// It calls verified if the old cluster is whole and healthy again.
+func runAbort(ctx context.Context, s *converge.State, verified func(context.Context)) (aborted bool, err error) {
+	a := &restore.Abort{State: s}
 	err = s.Do(ctx,
 		engine.EachHostOr("connect", engine.Connect, func(_ context.Context, failed engine.Errors) error { return leaveOutSome(s, failed) }),
 		engine.Once("lock", s.Lock),
@@ -114,27 +128,20 @@ func AbortRestore(ctx context.Context, cluster *inventory.Cluster, o Options) (*
 			if err := s.Checks.CheckHosts(seen); err != nil {
 				return err
 			}
-			return a.Find(ctx)
+			err := a.Find(ctx)
+			aborted = a.Found
+			return err
 		}),
-	)
-	if report.Aborted = a.Found; err == nil && report.Aborted {
-		err = s.Do(ctx,
+		engine.When(func() bool { return aborted },
 			engine.Once("stop", a.StopNew),
 			engine.Once("note/abort", a.Note),
 			engine.Once("give back", a.GiveBack),
 			engine.EachHost("start", a.Start),
 			engine.Once("tidy", a.Forget),
-			engine.Once("ready", func(ctx context.Context) error { return awaitOld(ctx, a, report) }),
-		)
-	}
-	if err != nil {
-		return nil, shared.WithJournals(ctx, s.Run, err)
-	}
-	report.Changes, report.Elapsed = s.Changes(), time.Since(begun)
-	if report.Status != nil {
-		report.Status.Findings = append(report.Status.Findings, remaining(ctx, s, o)...)
-	}
-	return report, nil
+			engine.Once("ready", func(ctx context.Context) error { return awaitOld(ctx, s, a.Begun, verified) }),
+		),
+	)
+	return aborted, shared.WithJournals(ctx, s.Run, err)
 }
 
 // leaveOutSome goes on without the hosts that cannot be reached, unless that is all of them.
@@ -149,17 +156,16 @@ func leaveOutSome(s *converge.State, failed engine.Errors) error {
 }
 
 // awaitOld verifies the old cluster if it is whole. It may have been broken before the restore, which status explains.
-func awaitOld(ctx context.Context, a *restore.Abort, report *AbortReport) error {
-	s := a.State
+func awaitOld(ctx context.Context, s *converge.State, begun actual.Restoring, verified func(context.Context)) error {
 	hasNoMember := func(h *engine.Host) bool {
 		return h.Facts.Data != actual.DataFilled || h.Serving.PeerURL != h.Want.Member.PeerURL
 	}
 	// A recovery has stopped the members before it looked.
-	hadNoQuorum := !a.Begun.Served && !a.Begun.Recovers && a.Begun.Snapshot != ""
+	hadNoQuorum := !begun.Served && !begun.Recovers && begun.Snapshot != ""
 	if hadNoQuorum || len(s.Absent) > 0 || slices.ContainsFunc(s.Hosts, hasNoMember) {
 		return nil
 	}
-	mayBeSealed := a.Begun.Recovers || a.Begun == actual.Restoring{} // without a record it may have been a recovery
+	mayBeSealed := begun.Recovers || begun == actual.Restoring{} // without a record it may have been a recovery
 	s.Members.Ready.Blocked = mayBeSealed
 	err := s.Members.AwaitReady(ctx)
 	if err == nil && mayBeSealed {
@@ -173,7 +179,6 @@ func awaitOld(ctx context.Context, a *restore.Abort, report *AbortReport) error 
 		return hint.Add(cause, "run muster status")
 	}
 	s.Desired.Bundle, _, _ = s.PKI.Examine(desired.Certificates(s.Cluster)) // only for the dates in the report
-	status := verified(ctx, s)
-	report.Status = &status
+	verified(ctx)
 	return nil
 }

@@ -1,19 +1,19 @@
 package provision
 
 import (
+	"context"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
+	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/operation/adoption"
-	"muster/provision/internal/operation/removal"
 	"muster/provision/internal/operation/restore"
 	"muster/provision/internal/step/kube"
 	"muster/provision/inventory"
@@ -60,13 +60,15 @@ func TestNamesOfTheSteps(t *testing.T) {
 	}
 	var got strings.Builder
 	for _, operation := range [][]engine.Step{
-		slices.Concat(applySteps(o, s)),
-		append(shared.LockSteps(s), restoreSteps(&restore.Restore{State: s}, o, RestoreOptions{}, nil)...),
-		resetSteps(ResetOptions{Data: true}, &lastSave{Removal: &removal.Removal{State: s}}),
-		adoptSteps(&adoption.Adoption{State: s}),
+		newApplying(s, o.forApply(cluster)).Steps(),
+		append([]engine.Step{shared.LockSteps(s.Run)}, restoreSteps(&restore.Restore{State: s}, RestoreOptions{}, shared.Guards{}, nil)...),
+		resetSteps(s, ResetOptions{Data: true}),
+		{takeOverSteps(&adoption.Adoption{State: s})},
 	} {
-		for _, step := range operation {
-			fmt.Fprintln(&got, step.Name)
+		for _, step := range engine.Flatten(operation...) {
+			if step.Name != "" { // the others have no events, or are not part of every run
+				fmt.Fprintln(&got, step.Name)
+			}
 		}
 		got.WriteString("\n")
 	}
@@ -84,7 +86,9 @@ func TestApplyTakesEveryPlannedChange(t *testing.T) {
 		o := h.opts
 		s, err := begin("apply", h.load(extra), o)
 		h.must(err)
-		err = s.Do(t.Context(), slices.Concat(applySteps(o, s))...)
+		how := o.forApply(s.Cluster)
+		how.Conclude = func(context.Context, *converge.State, applyResult) {}
+		err = s.Do(t.Context(), newApplying(s, how).Steps()...)
 		if finish(s, o); err != nil || s.Approval.Plan.Empty() {
 			t.Fatalf("with %q: error %v, or an empty plan", extra, err)
 		}

@@ -10,12 +10,16 @@ import (
 
 // Step is one entry of an operation's list. Either each host takes it by itself, or
 // it is taken once for the cluster. Its name is a key of the table in steps.go.
+// The entries of list.go have no name.
 type Step struct {
 	Name    string
 	key     string // in the table of steps
 	host    func(context.Context, *Host) error
 	cluster func(context.Context) error
 	decide  func(context.Context, Errors) error
+	silent  func(context.Context) error
+	later   func() Step
+	group   []Step
 }
 
 // EachHost is a step that every host takes by itself. Hosts do not wait for each
@@ -36,18 +40,24 @@ func Once(name string, do func(context.Context) error) Step {
 }
 
 // Do takes the steps in order. When a step fails on a host, the other hosts
-// finish their current step, and no further step begins. The error is of type Errors.
+// finish their current step, and no further step begins. The error of a named step is of type Errors.
 func (r *Run) Do(ctx context.Context, steps ...Step) error {
-	err := r.beforeOperation(ctx)
-	if err == nil {
-		err = r.DoWithin(ctx, steps...)
-	}
-	r.hooks.err = err
-	return err
+	return walk(ctx, steps, func(ctx context.Context, named []Step) error {
+		err := r.beforeOperation(ctx)
+		if err == nil {
+			err = r.takeNamed(ctx, named)
+		}
+		r.hooks.err = err
+		return err
+	})
 }
 
 // DoWithin is Do for the steps that one step consists of.
 func (r *Run) DoWithin(ctx context.Context, steps ...Step) error {
+	return walk(ctx, steps, r.takeNamed)
+}
+
+func (r *Run) takeNamed(ctx context.Context, steps []Step) error {
 	for len(steps) > 0 {
 		n := 0
 		for n < len(steps) && steps[n].host != nil && steps[n].decide == nil {

@@ -88,16 +88,6 @@ func (s *Approval) CheckApproved(fingerprint string) func(context.Context) error
 	}
 }
 
-// Show shows the plan that is carried out.
-func (s *Approval) Show(show func(*plan.Plan)) func(context.Context) error {
-	return func(context.Context) error {
-		if show != nil {
-			show(s.Plan)
-		}
-		return nil
-	}
-}
-
 // allow refuses a change of the members that the plan does not list.
 func (s *Approval) allow(move planning.Move) error {
 	if s.Plan == nil || planning.Lists(s.Plan, move) {

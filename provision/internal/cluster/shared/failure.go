@@ -61,13 +61,23 @@ func Incomplete(ctx context.Context, s *converge.State) error {
 	})))
 }
 
-// StillWorks returns the Failure of an operation that has ended well for the members, but has left Kubernetes down.
-func StillWorks(ctx context.Context, s *converge.State, kubernetes kube.Service) error {
-	err := kubernetes.Check(ctx)
-	if err == nil {
-		return nil
+// StillWorksStep ends an operation with a Failure if it has gone well for the members, but has left Kubernetes down.
+func StillWorksStep(r *engine.Run, kubernetes *kube.Service) engine.Step {
+	return engine.Silent(func(ctx context.Context) error {
+		err := kubernetes.Check(ctx)
+		if err == nil {
+			return nil
+		}
+		return WithJournals(ctx, r, r.Do(ctx, engine.Once(kube.Step, func(context.Context) error { return err })))
+	})
+}
+
+// Explain is WithJournals for the error of a list whose silent entries may have made the Failure already.
+func Explain(ctx context.Context, r *engine.Run, err error) error {
+	if _, explained := err.(*Failure); explained { //nolint:errorlint // the cause of a step may be the Failure of another run
+		return err
 	}
-	return WithJournals(ctx, s.Run, s.Do(ctx, engine.Once(kube.Step, func(context.Context) error { return err })))
+	return WithJournals(ctx, r, err)
 }
 
 // Noting returns a step function that first notes whether Kubernetes works.

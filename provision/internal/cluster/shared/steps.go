@@ -19,13 +19,15 @@ import (
 
 // InstallSteps give the hosts all that a member needs but its unit, for apply, restore and adopt. The
 // steps in between need the programs, and come before a host gets the certificates and its record.
-func InstallSteps(s *converge.State, between ...engine.Step) []engine.Step {
-	return slices.Concat([]engine.Step{
+func InstallSteps(s *converge.State, between ...engine.Step) engine.Step {
+	return engine.Group(
 		engine.Once("distribute", s.Programs.DistributePlanned(s.Run)),
 		engine.EachHost("account", install.CreateSharedAccount(s.Run)),
 		engine.EachHost("directories", install.Directories),
 		engine.EachHost("programs", converge.ExceptRolling(s.Programs.Install)),
-	}, between, []engine.Step{engine.EachHost("files", s.Installer.InstallBeforeRoll)})
+		engine.Group(between...),
+		engine.EachHost("files", s.Installer.InstallBeforeRoll),
+	)
 }
 
 // ConnectStep connects to the hosts, and leaves out a minority that cannot be reached.
@@ -37,37 +39,34 @@ func ConnectStep(s *converge.State) engine.Step {
 }
 
 // ReadSteps read the hosts and the machines with a kube-apiserver, and leave out a minority that cannot be read.
-func ReadSteps(s *converge.State, name string, look func(context.Context, *engine.Host) error) []engine.Step {
-	steps := []engine.Step{engine.EachHostOr(name, look, s.Omissions.WithoutFailed)}
-	if len(s.Cluster.Callers()) > 0 {
-		steps = append(steps, engine.Once("look at kube-apiservers", s.Omissions.LookAtAPIServers))
-	}
-	return steps
+func ReadSteps(s *converge.State, name string, look func(context.Context, *engine.Host) error) engine.Step {
+	return engine.Group(
+		engine.EachHostOr(name, look, s.Omissions.WithoutFailed),
+		engine.If(len(s.Cluster.Callers()) > 0, engine.Once("look at kube-apiservers", s.Omissions.LookAtAPIServers)),
+	)
 }
 
-// APIServerSteps are those that look at the machines with a kube-apiserver, and
-// those that bring them what they need of a cluster that has been verified.
-func APIServerSteps(s *converge.State) (look, deliver []engine.Step) {
-	if len(s.Cluster.Callers()) == 0 {
-		return nil, nil
-	}
-	return []engine.Step{engine.Once("look at kube-apiservers", apiserver.LookAll(s.Run))}, []engine.Step{
+// LookAtAPIServersStep reads all machines with a kube-apiserver.
+func LookAtAPIServersStep(r *engine.Run) engine.Step {
+	return engine.If(len(r.Cluster.Callers()) > 0, engine.Once("look at kube-apiservers", apiserver.LookAll(r)))
+}
+
+// DeliverSteps bring the machines with a kube-apiserver what they need of a cluster that has been verified.
+func DeliverSteps(s *converge.State) engine.Step {
+	return engine.If(len(s.Cluster.Callers()) > 0,
 		engine.Once("deliver", apiserver.Deliver(s.Run, s.PKI)),
 		engine.Once("reach", apiserver.Verify(s.Run, func() pki.Bundle { return s.Desired.Bundle })),
-	}
+	)
 }
 
-// ControlPlaneSteps has no step if the inventory knows no control plane.
-func ControlPlaneSteps(s *converge.State, do func(context.Context) error) []engine.Step {
-	if len(kube.Machines(s.Run)) == 0 {
-		return nil
-	}
-	return []engine.Step{engine.Once(kube.Step, do)}
+// ControlPlaneStep is empty if the inventory knows no control plane.
+func ControlPlaneStep(r *engine.Run, do func(context.Context) error) engine.Step {
+	return engine.If(len(kube.Machines(r)) > 0, engine.Once(kube.Step, do))
 }
 
 // LockSteps begin an operation that rebuilds the cluster on every host.
-func LockSteps(s *converge.State) []engine.Step {
-	return []engine.Step{engine.EachHost("connect", connectAll), engine.Once("lock", s.Lock)}
+func LockSteps(r *engine.Run) engine.Step {
+	return engine.Group(engine.EachHost("connect", connectAll), engine.Once("lock", r.Lock))
 }
 
 // connectAll is engine.Connect for an operation that rebuilds the cluster on every host.
@@ -83,17 +82,17 @@ func connectAll(ctx context.Context, h *engine.Host) error {
 	return hint.Add(err, lost)
 }
 
-// BackupSteps come last, so that an outage of the store delays no change of the cluster. A
+// BackupStep comes last, so that an outage of the store delays no change of the cluster. A
 // replacement or a restore has succeeded even without the backup, and only warns.
-func BackupSteps(s *converge.State) []engine.Step {
+func BackupStep(s *converge.State) engine.Step {
 	if datasource.BackupPlace(s.Cluster).URL == "" {
-		return nil
+		return engine.Group()
 	}
 	name, verify := "continuous backup", datasource.VerifyBackup
 	if s.Cluster.SendsSnapshots() {
 		name, verify = "backup location", datasource.VerifySending
 	}
-	return []engine.Step{engine.Once(name, func(ctx context.Context) error {
+	return engine.Once(name, func(ctx context.Context) error {
 		if s.Copy.BackupBelongsToOriginal() {
 			return nil
 		}
@@ -117,5 +116,5 @@ func BackupSteps(s *converge.State) []engine.Step {
 			s.Ledger.RememberVerified(ctx) // the cluster exists, although the run fails
 		}
 		return err
-	})}
+	})
 }
