@@ -7,6 +7,7 @@ import (
 	"muster/provision/internal/host/desired"
 	"muster/provision/internal/host/journal"
 	"muster/provision/internal/operation/adoption"
+	"muster/provision/internal/operation/apply"
 	"muster/provision/internal/operation/recovery"
 	"muster/provision/internal/operation/restore"
 	"muster/provision/internal/step/oldetcd"
@@ -55,6 +56,10 @@ var (
 	ErrLocal = engine.ErrLocal
 	// ErrLocked is wrapped when another run holds the lock of a host.
 	ErrLocked = engine.ErrLocked
+	// ErrExisted is wrapped when Apply would create an empty cluster in the place of one that existed.
+	ErrExisted = apply.ErrExisted
+	// ErrNotNew is wrapped if Options.NewCluster is set for a cluster that exists.
+	ErrNotNew = apply.ErrNotNew
 )
 
 // Adoption.

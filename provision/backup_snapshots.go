@@ -3,15 +3,11 @@ package provision
 import (
 	"context"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
 	"muster/provision/hint"
-	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/step/datasource"
 	"muster/provision/internal/workstation"
@@ -43,42 +39,6 @@ func Briefly(all []snapshot.Manifest) []AutomaticSnapshot {
 		brief = append(brief, AutomaticSnapshot{Path: m.Path, Time: m.Time, Size: m.Size, Revision: m.Revision, Keys: m.Keys})
 	}
 	return brief
-}
-
-// encryptWorkingCopy encrypts the snapshot that a restore has used, if muster has copied it from a
-// host and the inventory has a recipient.
-func encryptWorkingCopy(ctx context.Context, s *converge.State, file string) {
-	dir := filepath.Dir(file)
-	if filepath.Ext(file) != ".db" || dir != s.Members.BackupDir("recover") && dir != s.Members.BackupDir("resumed") {
-		return
-	}
-	shared.EncryptKept(ctx, s, file)
-}
-
-// encryptAdopted does the same for the snapshots of an adoption or its return that no run will go on with.
-func encryptAdopted(ctx context.Context, s *converge.State) {
-	dir := s.Members.BackupDir("adopt")
-	names, _ := fs.Glob(os.DirFS(dir), "*.db") // the pattern is valid
-	for _, name := range names {
-		shared.EncryptKept(ctx, s, filepath.Join(dir, name))
-	}
-}
-
-// warnOfClearSnapshots names the snapshots on the workstation from before the recipient was set.
-func (a *applying) warnOfClearSnapshots(context.Context) {
-	s := a.s
-	if s.Cluster.Backup.EncryptTo() == "" {
-		return
-	}
-	for _, dir := range slices.Compact([]string{workstation.BackupsBesideInventory(s.Cluster), workstation.BackupsBesidePKI(s.Cluster)}) {
-		saved, _ := fs.Glob(os.DirFS(dir), "*.db") // the patterns are valid
-		automatic, _ := fs.Glob(os.DirFS(dir), "*/*.db")
-		all := slices.DeleteFunc(append(saved, automatic...), func(name string) bool { return snapshot.IsEncrypted(filepath.Join(dir, name)) })
-		if len(all) > 0 {
-			s.Report(engine.Warning, "backups", "",
-				fmt.Sprintf("%s has snapshots that are not encrypted (%d, such as %s); delete those that you no longer need", dir, len(all), all[0]))
-		}
-	}
 }
 
 // FetchSnapshot copies a snapshot and its manifest from a host to the backups of the cluster on the

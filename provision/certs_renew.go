@@ -13,7 +13,6 @@ import (
 	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/operation/rotation"
-	"muster/provision/internal/step/apiserver"
 	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
 )
@@ -75,7 +74,7 @@ func runRenewal(ctx context.Context, cluster *inventory.Cluster, o Options, whic
 		})),
 		engine.When(func() bool { return due },
 			engine.Call(func(context.Context) { unreachable = nil }), // the renewal connects again
-			renewalSteps(s, r, which.dueIn(cluster), which.All && which.Host == ""),
+			rotation.RenewalSteps(s, r, which.dueIn(cluster), which.All && which.Host == ""),
 		),
 		engine.Silent(func(ctx context.Context) error { return shared.Incomplete(ctx, s) }),
 		engine.If(!o.ByHand, engine.Call(s.Ledger.RememberRenewal)),
@@ -126,15 +125,3 @@ func firstLook(ctx context.Context, s *converge.State, watch *dailyJob, unreacha
 
 // RenewalAdvice says how to keep the certificates of a cluster from expiring.
 func RenewalAdvice(cluster *inventory.Cluster) string { return workstation.RenewalAdvice(cluster) }
-
-// presentNewCertificate connects from each stacked node with the certificate of its kube-apiserver. That one keeps
-// its connections, so the members would go on reporting its former certificate.
-func presentNewCertificate(ctx context.Context, s *converge.State) {
-	if s.Cluster.Topology != inventory.Stacked {
-		return
-	}
-	_ = s.On(s.Hosts, func(h *engine.Host) error {
-		_, _ = apiserver.Reach(ctx, h, s.Hosts, s.Desired.Bundle) // a member that is not reached has no such connection
-		return nil
-	})
-}

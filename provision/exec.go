@@ -1,18 +1,14 @@
 package provision
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"io"
-	"sync"
+	"time"
 
-	"muster/provision/hint"
-	"muster/provision/internal/engine"
-	"muster/provision/internal/host/desired"
+	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/operation/remoteexec"
 	"muster/provision/inventory"
-	"muster/provision/remote"
 )
 
 // ExecOptions say what is run.
@@ -26,17 +22,6 @@ type ExecOptions struct {
 	// Stdout, unless it is nil, gets the whole standard output as it comes, beyond the limit of an ExecResult.
 	// It is for one host. Its errors are ignored, and ExecRolling does not use it.
 	Stdout io.Writer
-}
-
-func (e ExecOptions) command() remote.Command {
-	command := remote.Command{Label: "run the command", Script: `"$@"`, Args: e.Command, AsLogin: e.AsLogin, OfUser: true}
-	if len(e.Command) == 1 {
-		command.Script, command.Args = e.Command[0], nil
-	}
-	if e.Stdin != nil {
-		command.Stdin = bytes.NewReader(e.Stdin)
-	}
-	return command
 }
 
 // ExecResult is how a command went on one host.
@@ -68,55 +53,48 @@ func Exec(ctx context.Context, cluster *inventory.Cluster, o Options, exec ExecO
 		return err
 	}
 	defer finish(r, o)
-	var telling sync.Mutex
-	slots := make(chan struct{}, o.Concurrency)
-	var wg sync.WaitGroup
-	for _, h := range r.Hosts {
-		wg.Go(func() {
-			slots <- struct{}{}
-			command := exec.command()
-			command.Stdout = exec.Stdout
-			result := execOn(ctx, h, command)
-			<-slots
-			telling.Lock()
-			defer telling.Unlock()
-			each(result)
-		})
-	}
-	wg.Wait()
+	remoteexec.OnAll(ctx, r.Run, remoteexec.Options(exec), func(result remoteexec.Result) { each(ExecResult(result)) })
 	return nil
 }
 
-func execOn(ctx context.Context, h *engine.Host, command remote.Command) ExecResult {
-	out := ExecResult{Host: h.Name, ExitStatus: -1}
-	if h.Remote == nil {
-		if err := engine.Connect(ctx, h); err != nil {
-			out.Error, out.Hint = err.Error(), hint.Of(err)
-			return out
+// DefaultReturnTimeout is the default of RollingOptions.ReturnTimeout. A server can take minutes to test its memory.
+const DefaultReturnTimeout = 20 * time.Minute
+
+// RollingOptions say how ExecRolling takes the hosts.
+type RollingOptions struct {
+	// Hosts are the names of controllers, and of machines under kubernetes.apiservers. None means all controllers.
+	Hosts []string
+	// Siblings makes the controllers of the sibling clusters count as such hosts, too.
+	Siblings bool
+	// ReturnTimeout bounds the wait for a host after the command has ended there.
+	ReturnTimeout time.Duration
+	// ConfirmPause is asked about a cluster that accepts no writes while one of its members is away. Nil to go on.
+	ConfirmPause func(cluster string, voters int) (bool, error)
+	// Output, unless it is nil, returns where the output of a host is written as it comes.
+	Output func(host string) (stdout, stderr io.Writer)
+}
+
+// RollingError is the failure that has ended ExecRolling.
+type RollingError = remoteexec.RollingError
+
+// ExecRolling runs a command that may reboot a host or restart its member, on one host at a time. It goes on
+// when the members and kube-apiservers of that host work again, including those of sibling clusters. It calls
+// each for every host on which the command has run. The error of a run that began is a *RollingError.
+// If a reboot cuts the command off before it has called one itself, the run goes on, and ends with an error.
+func ExecRolling(
+	ctx context.Context, cluster *inventory.Cluster, o Options, exec ExecOptions, how RollingOptions, each func(ExecResult),
+) error {
+	o = o.withDefaults()
+	how.ReturnTimeout = cmp.Or(how.ReturnTimeout, DefaultReturnTimeout)
+	var all []*converge.State
+	for _, c := range append([]*inventory.Cluster{cluster}, cluster.Siblings()...) {
+		s, err := begin("exec", c, o)
+		if err != nil {
+			return err
 		}
+		defer finish(s, o)
+		all = append(all, s)
 	}
-	if p := h.Remote.Privilege(); p.Problem != "" && !command.AsLogin {
-		out.Error, out.Hint = p.User+" cannot become root without a password ("+p.Problem+")", "run muster on a terminal to type the password, allow sudo without a password, or pass --as-login"
-		return out
-	}
-	command.Functions += "PATH=$PATH:" + cmp.Or(h.Server.ProgramDir, desired.OtherProgramDir) + "\n"
-	h.BeginRecord(ctx) // muster cannot know whether the command changes something
-	result, err := h.Remote.Run(ctx, command)
-	if err != nil {
-		h.RecordFailure()
-	}
-	out.Seconds = result.Elapsed.Seconds()
-	var failed *remote.CommandError
-	switch {
-	case err == nil:
-		out.ExitStatus, out.Stdout, out.Stderr, out.Lost = 0, result.Stdout, result.Stderr, result.Lost
-	case errors.As(err, &failed):
-		out.Stdout, out.Stderr, out.Lost = failed.Stdout, failed.Stderr, failed.Lost
-		if out.ExitStatus = failed.ExitStatus; failed.Err != nil {
-			out.ExitStatus, out.Error = -1, failed.Err.Error()
-		}
-	default:
-		out.Error, out.Hint = err.Error(), hint.Of(err)
-	}
-	return out
+	return remoteexec.Rolling(ctx, all, remoteexec.Options(exec), remoteexec.RollingOptions(how),
+		func(r remoteexec.Result) { each(ExecResult(r)) })
 }

@@ -1,18 +1,9 @@
 package provision
 
 import (
-	"context"
-	"errors"
-	"slices"
 	"strings"
 
-	"muster/pki"
-	"muster/provision/hint"
-	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/engine"
-	"muster/provision/internal/step/preflight"
 )
 
 // Finding is something that is not as it should be. Its JSON form is stable.
@@ -55,36 +46,4 @@ func findingsOf(all diagnosis.Findings) []Finding {
 		})
 	}
 	return found
-}
-
-// withFindingFix gives a refusal the fix that status names.
-func withFindingFix(s *converge.State, err error) error {
-	f, found := s.Observer.Findings.Before(diagnosis.Verb(s.Operation), len(s.Replaces) > 0)
-	if err == nil || !found || shared.NeverInstalled(s) || errors.Is(err, pki.ErrOutdated) {
-		return err
-	}
-	var refused *preflight.Error
-	if errors.As(err, &refused) && slices.ContainsFunc(refused.Problems, func(p preflight.Problem) bool { return p.Host == f.Where }) {
-		return hint.Add(err, f.Remedy)
-	}
-	return hint.Add(err, f.Where+": "+f.What+"; "+f.Remedy)
-}
-
-// failOnLostWrites observes the members again after their start, and fails if they lack writes or cannot be asked.
-func failOnLostWrites(s *converge.State) func(context.Context) error {
-	return func(ctx context.Context) error {
-		seen := s.Observer.ReadCluster(ctx, converge.ReadOptions{})
-		f, found := seen.Findings.Having(diagnosis.DoubtsHistory).First()
-		switch {
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case found:
-			return engine.Local(hint.Add(errors.New(f.What), f.Remedy))
-		case !seen.Serves():
-			return engine.Local(hint.Add(errors.New("it is not known whether the members were rolled back: none of them answers now"),
-				"run muster status"))
-		}
-		s.Ledger.Remember(ctx, seen)
-		return nil
-	}
 }

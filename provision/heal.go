@@ -1,25 +1,16 @@
 package provision
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"path"
-	"strings"
 	"time"
 
 	"muster/provision/hint"
-	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/cluster/shared"
-	"muster/provision/internal/diagnosis"
-	"muster/provision/internal/engine"
-	"muster/provision/internal/host/hostdata"
-	"muster/provision/internal/host/query"
+	"muster/provision/internal/operation/heal"
 	"muster/provision/internal/operation/rotation"
 	"muster/provision/inventory"
 	"muster/provision/plan"
-	"muster/provision/remote"
 )
 
 // Healing is what Heal did.
@@ -52,7 +43,7 @@ func Heal(ctx context.Context, cluster *inventory.Cluster, o Options) (*Healing,
 			break
 		}
 		replacing := o
-		replacing.Confirm = func(_ context.Context, p *plan.Plan) (bool, error) { return true, replacesOnly(p, damaged) }
+		replacing.Confirm = func(_ context.Context, p *plan.Plan) (bool, error) { return true, heal.ReplacesOnly(p, damaged) }
 		if _, err := ReplaceHosts(ctx, cluster, replacing, []string{damaged}); err != nil {
 			return nil, err
 		}
@@ -84,20 +75,6 @@ func Heal(ctx context.Context, cluster *inventory.Cluster, o Options) (*Healing,
 	return healing, nil
 }
 
-// replacesOnly returns an error if a plan changes more than the member of one host. Another one
-// could be restarted, and the cluster would lose its quorum.
-func replacesOnly(p *plan.Plan, host string) error {
-	for _, c := range p.Changes {
-		isMember := c.Kind == plan.Member && c.Name == host
-		isCertificate := c.Kind == plan.Certificate && strings.HasPrefix(c.Name, "hosts/"+host+"/")
-		if c.Action == plan.Note || c.Host == host || isMember || isCertificate {
-			continue
-		}
-		return hint.Add(fmt.Errorf("the member on %s is damaged, but the hosts also differ from the inventory: %s", host, c), "run muster apply to review the changes, then muster replace "+host)
-	}
-	return nil
-}
-
 // certificatesDue reports whether a certificate expires soon or does not fit any
 // more. The CA is left to a person: other clients must learn of a new one.
 func certificatesDue(ctx context.Context, cluster *inventory.Cluster, o Options) (bool, error) {
@@ -127,47 +104,5 @@ func findDamaged(ctx context.Context, cluster *inventory.Cluster, o Options) (st
 	if err := someReached(s.Run, unreachable); err != nil {
 		return "", shared.WithJournals(ctx, s.Run, err)
 	}
-	seen := s.Observer.ReadCluster(ctx, converge.ReadOptions{Unreachable: unreachable, Compare: true})
-	found := seen.Findings
-	if f, blocked := found.Blocking(); blocked {
-		return "", hint.Add(fmt.Errorf("%s: %s", f.Where, f.What), f.Remedy)
-	}
-	var first *engine.Host
-	for _, h := range s.Hosts {
-		if f, damaged := found.Having(diagnosis.Healed).About(h.Name); damaged {
-			h.Warn(f.What)
-			first = cmp.Or(first, h)
-		}
-	}
-	if first == nil {
-		return "", nil
-	}
-	if err := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Heal, Names: []string{first.Name}}, seen.Evidence); err != nil {
-		return "", err
-	}
-	return first.Name, notReplacedToday(ctx, first)
-}
-
-// movedTodayScript prints the copies of the data directory $1 that were moved aside within a day.
-const movedTodayScript = `now=$(must date +%s)
-moved_today() {
-	case ${1##*/} in *` + hostdata.ReplacedMark + `*) ;; *) return ;; esac
-	if moved=$(must stat -c %Z "$1") && [ $((now - moved)) -lt 86400 ]; then section moved "$1"; fi
-}
-each_aside "$1" moved_today`
-
-// notReplacedToday returns an error if the host had another member within the last day. The disk
-// itself is damaged then, and each replacement would keep a copy of the data.
-func notReplacedToday(ctx context.Context, h *engine.Host) error {
-	moved, err := query.All(ctx, h.Remote, remote.Command{
-		Label: "look for data that was moved aside", Functions: hostdata.LookFunctions, Script: movedTodayScript,
-		Args: []string{path.Clean(h.Want.Member.DataDir)},
-	})
-	if err != nil {
-		return err
-	}
-	if earlier := strings.Join(moved.Subjects(), ", "); earlier != "" {
-		return hint.Add(fmt.Errorf("%s: the data is damaged again, a day or less after the member was replaced", h.Name), fmt.Sprintf("check the disk of the host (its old data is in %s), then run muster replace %s", earlier, h.Name))
-	}
-	return nil
+	return heal.FindDamaged(ctx, s, unreachable)
 }

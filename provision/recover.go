@@ -1,17 +1,11 @@
 package provision
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"time"
 
-	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/cluster/shared"
-	"muster/provision/internal/engine"
 	"muster/provision/internal/operation/recovery"
-	"muster/provision/internal/operation/restore"
-	"muster/provision/internal/step/preflight"
 	"muster/provision/inventory"
 )
 
@@ -43,133 +37,8 @@ func Recover(ctx context.Context, cluster *inventory.Cluster, o Options, how Rec
 	defer finish(s, o)
 	shared.UseClient(s)
 	report := &RestoreReport{}
-	if err := runRecovery(ctx, s, how, o.guards(cluster), report.fill(s, o, begun)); err != nil {
+	if err := recovery.Run(ctx, s, recovery.Options(how), o.guards(cluster), report.fill(s, o, begun)); err != nil {
 		return nil, err
 	}
 	return report, nil
-}
-
-// steps stop the members, make a snapshot of the most complete data that they have, and restore it.
-func (b *rebuild) steps() []engine.Step {
-	s, r := b.s, b.recovery
-	return []engine.Step{
-		engine.If(!r.ChangesServer, shared.LockSteps(s.Run)), // otherwise apply has locked the hosts
-		engine.EachHost("facts", converge.ReadFactsAndTimeDisk),
-		engine.Once("resume", b.resume),
-		// The tools are removed also when the operator declines or is interrupted.
-		engine.When(func() bool { return !r.Resumed }, shared.WithTidy(s.Run, r.Tidy,
-			engine.If(!r.ChangesServer, engine.Once("quorum", r.RefuseQuorum)),
-			engine.If(r.ChangesServer, engine.Once("preflight", r.PrepareChange)),
-			engine.Once("preflight", (&restore.Restore{State: s, CAKeyLost: b.how.NewCA}).CheckCAKey),
-			engine.Once("permit", b.foresee),
-			engine.EachHost("inspect", r.Inspect),
-			engine.Once("confirm", r.Choose(b.how.Confirm)),
-			engine.Call(b.beginRestore),
-			engine.Once("stop", b.stop),
-			engine.Once("save", r.Save),
-		)),
-		engine.Silent(b.restore),
-	}
-}
-
-// runRecovery takes the steps of recover.
-func runRecovery(ctx context.Context, s *converge.State, how RecoverOptions, guards shared.Guards, conclude restoreConclusion) error {
-	b := &rebuild{s: s, recovery: &recovery.Recovery{State: s, From: how.From}, how: how, guards: guards, conclude: conclude}
-	return b.run(ctx)
-}
-
-// migrateServer is a recovery on locked hosts that only gives the cluster the server of the inventory, and loses no write.
-func migrateServer(ctx context.Context, s *converge.State, guards shared.Guards, conclude restoreConclusion) error {
-	how := RecoverOptions{Confirm: recovery.HasAllWrites}
-	b := &rebuild{s: s, recovery: &recovery.Recovery{State: s, ChangesServer: true}, how: how, guards: guards, conclude: conclude}
-	return b.run(ctx)
-}
-
-// rebuild is one run of a recovery.
-type rebuild struct {
-	s        *converge.State
-	recovery *recovery.Recovery
-	how      RecoverOptions
-	guards   shared.Guards
-	conclude restoreConclusion
-
-	stopped   shared.StoppedMembers
-	restoring *restore.Restore // nil until the snapshot is saved
-}
-
-// run starts the members again after a failure.
-func (b *rebuild) run(ctx context.Context) error {
-	operation := b.s.Operation
-	err := b.s.Do(ctx, b.steps()...)
-	switch {
-	case b.restoring != nil: // the restore has asked the hosts about its failure
-		defer b.restoring.RemoveScratch()
-	case errors.Is(err, engine.ErrDeclined):
-		return engine.ErrDeclined
-	default:
-		err = shared.WithJournals(ctx, b.s.Run, err)
-		if f, found := errors.AsType[*shared.Failure](err); found {
-			f.Operation = operation
-		}
-	}
-	if err != nil {
-		b.stopped.StartAgain(ctx, b.s)
-	}
-	return err
-}
-
-func (b *rebuild) resume(ctx context.Context) error {
-	if err := preflight.Outdated(b.s.Run, b.s.PKI); err != nil {
-		return err
-	}
-	if _, err := shared.CheckReleases(ctx, b.s, b.guards); err != nil {
-		return err
-	}
-	return b.recovery.Resume(ctx)
-}
-
-func (b *rebuild) foresee(ctx context.Context) error {
-	if b.recovery.ChangesServer {
-		return nil
-	}
-	if err := b.s.Servers.FindPrograms(ctx); err != nil {
-		return err
-	}
-	return cmp.Or(shared.ForeseeOtherServer(ctx, b.s), shared.ForeseeRetention(ctx, b.s, b.guards))
-}
-
-func (b *rebuild) beginRestore(context.Context) {
-	b.s.Operation = "restore" // so its hooks run before the members stop
-	b.stopped.Hosts = b.s.Only(func(h *engine.Host) bool { return h.Facts.MemberRuns() })
-	b.stopped.Served = b.s.Observer.Readings.Serves()
-}
-
-func (b *rebuild) stop(ctx context.Context) error {
-	r := b.recovery
-	err := r.Stop(ctx)
-	if r.File != "" && !r.ChangesServer { // Stop has saved data that was only in memory, and those members cannot start again
-		b.stopped.Hosts = nil
-	}
-	return err
-}
-
-// restore takes the steps of a restore with the snapshot that was saved.
-func (b *rebuild) restore(ctx context.Context) error {
-	s, r := b.s, b.recovery
-	next := RestoreOptions{
-		File: r.File, BumpRevision: b.how.BumpRevision, AboveKnown: b.how.AboveKnown, NewCA: b.how.NewCA, Copy: b.how.Copy,
-		Confirm: func(restore.Loss) (bool, error) { return true, nil },
-	}
-	if r.Resumed {
-		next.BumpRevision, next.AboveKnown = r.Bump, false
-	}
-	s.Operation = "restore"
-	s.Observer.Readings, s.Observer.Findings = nil, nil // the members have stopped since
-	b.restoring = &restore.Restore{State: s, Recovers: true, ChangesServer: r.ChangesServer, Before: r.Other}
-	b.restoring.SetPast(r.Past)
-	read := func(ctx context.Context) error { return readSource(ctx, s.Cluster, s.Log, next, b.restoring) }
-	if err := s.Do(ctx, engine.Once("resume", read)); err != nil {
-		return err
-	}
-	return runRestore(ctx, b.restoring, next, b.guards, b.conclude)
 }

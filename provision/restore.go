@@ -1,26 +1,13 @@
 package provision
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"log/slog"
-	"os"
-	"slices"
-	"strings"
 	"time"
 
-	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/cluster/shared"
-	"muster/provision/internal/collector"
-	"muster/provision/internal/engine"
 	"muster/provision/internal/operation/restore"
-	"muster/provision/internal/step/apiserver"
-	"muster/provision/internal/step/install"
 	"muster/provision/internal/step/kube"
-	"muster/provision/internal/step/switchover"
 	"muster/provision/inventory"
 	"muster/provision/snapshot"
 )
@@ -52,147 +39,6 @@ type RestoreOptions struct {
 	// Confirm is shown what will be lost and says whether to go on. It is not
 	// called when no host has data that would go.
 	Confirm func(restore.Loss) (bool, error)
-}
-
-// restoreSteps returns what Restore does on the locked hosts, in order. Everything that can fail for a
-// known reason comes before the members stop, with every server.
-func restoreSteps(s *restore.Restore, how RestoreOptions, guards shared.Guards, conclude restoreConclusion) []engine.Step {
-	var kubernetes kube.Service
-	var restarts kube.Outcome
-	return []engine.Step{
-		engine.EachHost("facts", converge.ReadFactsAndTimeDisk),
-		engine.Once("resume", func(ctx context.Context) error {
-			if how.File == "" {
-				return s.Resume(ctx)
-			}
-			if err := s.Open(ctx, how.Identity); err != nil {
-				return err
-			}
-			if how.AboveKnown {
-				s.Margin = &how.BumpRevision
-			} else if err := s.Raise(ctx, how.BumpRevision); err != nil {
-				return engine.Local(err)
-			}
-			return s.Resume(ctx)
-		}),
-		engine.Once("preflight", func(ctx context.Context) error {
-			if err := s.Preflight(ctx); err != nil || s.Recovers { // recover has checked the releases before it stopped the members
-				return err
-			}
-			_, err := shared.CheckReleases(ctx, s.State, guards)
-			return err
-		}),
-		engine.Once("examine", s.FindPresent),
-		engine.Once("preflight", func(ctx context.Context) error { return cmp.Or(s.CheckLocation(ctx), s.CheckCAKey(ctx)) }),
-		engine.Once("encryption keys", func(ctx context.Context) error {
-			if s.Readable() == "" {
-				return nil
-			}
-			restarts.Left = s.Kubernetes.ControlPlane().MissingKeys(ctx, s.Readable())
-			for _, text := range restarts.Left {
-				s.Report(engine.Warning, "encryption keys", "", text)
-			}
-			return ctx.Err()
-		}),
-		engine.Once("permit", func(ctx context.Context) error {
-			if s.Recovers || !s.Begins() { // the operator has agreed before the members stopped
-				return nil
-			}
-			return cmp.Or(shared.ForeseeOtherServer(ctx, s.State), shared.ForeseeRetention(ctx, s.State, guards))
-		}),
-		engine.Once("confirm", s.Confirm(how.Confirm)),
-		engine.Once("certificates", shared.Noting(s.State, &kubernetes, s.MakeCertificates)),
-		shared.InstallSteps(s.State,
-			engine.Once("save", s.SaveUnserved),
-			engine.Once("revision", s.RaiseAboveKnown),
-			engine.Once("distribute", s.Distribute),
-			engine.EachHost("snapshot", s.Upload),
-			engine.Once("build", s.Build),
-		),
-		engine.EachHost("unit", switchover.TryUnit),
-		engine.Once("identify", s.Identify),
-		engine.Once("save", s.SavePresent),
-		engine.Once("remember", s.Remember),
-		engine.Once("stop", s.Stop),
-		engine.EachHost("put aside", s.PutAside),
-		engine.EachHost("data directory", install.DataDirectory),
-		engine.EachHost("unit", install.Unit),
-		engine.Once("start", s.Roller.StartStopped),
-		engine.Once("restart if due", s.Roller.Roll),
-		engine.Once("ready", s.AwaitService),
-		engine.Once("verify", s.Verifier.Verify),
-		engine.Once("compare", s.CompareKeys),
-		engine.EachHost("backups", install.Backup),
-		engine.EachHost("tidy images", install.TidyImages),
-		engine.Once("deliver", deliverIfPossible(s.State)),
-		dropCachesStep(s, &kubernetes, &restarts),
-		engine.Once("save/replaced", s.SaveReplaced),
-		shared.BackupStep(s.State),
-		// The upload can take long. Until tidy the records have the snapshot, so the run after an interruption still names it.
-		engine.Once("save/copy", func(ctx context.Context) error {
-			if s.Before != "" {
-				s.Members.CopyToHost(ctx, s.Before)
-			}
-			s.LogWayBack()
-			return ctx.Err()
-		}),
-		engine.EachHost("tidy", s.Tidy),
-		engine.Call(func(ctx context.Context) { s.Ledger.RememberVerified(ctx) }),
-		engine.Call(func(ctx context.Context) { encryptWorkingCopy(ctx, s.State, how.File) }),
-		engine.Call(func(ctx context.Context) { conclude(ctx, newResult(s, restarts)) }),
-	}
-}
-
-// restoreResult is what a restore that has succeeded knows beyond the state of its run. The fields are as in provision.RestoreReport.
-type restoreResult struct {
-	Snapshot     snapshot.Contents
-	Revision     int64
-	Before       string
-	NewCA        bool
-	Moves        restore.Moves
-	ControlPlane kube.Outcome
-}
-
-// restoreConclusion is given the result while the hosts are still connected.
-type restoreConclusion func(context.Context, restoreResult)
-
-func newResult(s *restore.Restore, restarts kube.Outcome) restoreResult {
-	return restoreResult{
-		Snapshot: s.Saved, Revision: s.Contents.Revision, Before: s.Before, NewCA: s.NewCA, Moves: s.Moves(), ControlPlane: restarts,
-	}
-}
-
-// dropCachesStep restarts the control plane. A component that fails must not leave the restore unfinished.
-func dropCachesStep(s *restore.Restore, kubernetes *kube.Service, restarts *kube.Outcome) engine.Step {
-	return engine.Once(kube.Step, func(ctx context.Context) error {
-		plane := s.Kubernetes.ControlPlane()
-		for _, url := range s.Moves().Gone {
-			plane.Members.Leaving = append(plane.Members.Leaving, collector.HostAt("", url))
-		}
-		outcome := plane.DropCaches(ctx)
-		if !outcome.Failed {
-			if err := kubernetes.Check(ctx); err != nil {
-				outcome.Failed, outcome.Left = true, append(outcome.Left, err.Error()+"; "+hint.Of(err))
-			}
-		}
-		outcome.Left = append(restarts.Left, outcome.Left...)
-		*restarts = outcome
-		return ctx.Err()
-	})
-}
-
-// deliverIfPossible brings the kube-apiservers their files. Their machines may be lost as well,
-// which must not keep the restore from ending.
-func deliverIfPossible(s *converge.State) func(context.Context) error {
-	return func(ctx context.Context) error {
-		if s.Copy.Is { // the kube-apiservers of the inventory may be those of the original
-			return nil
-		}
-		if err := apiserver.Deliver(s.Run, s.PKI)(ctx); err != nil && ctx.Err() == nil {
-			s.Report(engine.Warning, "deliver", "", fmt.Sprintf("a kube-apiserver may lack its certificates (%v); correct this and run muster apply", err))
-		}
-		return ctx.Err()
-	}
 }
 
 // RestoreReport is the outcome of a Restore that succeeded.
@@ -244,7 +90,7 @@ func Restore(ctx context.Context, cluster *inventory.Cluster, o Options, how Res
 	o = o.withDefaults()
 	ctx = metered(ctx, o)
 	defer s.RemoveScratch()
-	err := readSource(ctx, cluster, o.Log, how, s) // before any host is contacted
+	err := restore.ReadSource(ctx, cluster, o.Log, restore.Options(how), s) // before any host is contacted
 	if err == nil {
 		s.State, err = begin("restore", cluster, o)
 	}
@@ -256,15 +102,15 @@ func Restore(ctx context.Context, cluster *inventory.Cluster, o Options, how Res
 		return nil, shared.WithJournals(ctx, s.Run, err)
 	}
 	report := &RestoreReport{}
-	if err := runRestore(ctx, s, how, o.guards(cluster), report.fill(s.State, o, begun)); err != nil {
+	if err := restore.Run(ctx, s, restore.Options(how), o.guards(cluster), report.fill(s.State, o, begun)); err != nil {
 		return nil, err
 	}
 	return report, nil
 }
 
 // fill returns the end of a restore or a recovery.
-func (r *RestoreReport) fill(s *converge.State, o Options, begun time.Time) restoreConclusion {
-	return func(ctx context.Context, result restoreResult) {
+func (r *RestoreReport) fill(s *converge.State, o Options, begun time.Time) restore.Conclusion {
+	return func(ctx context.Context, result restore.Result) {
 		*r = RestoreReport{
 			Snapshot: result.Snapshot, Revision: result.Revision, Changes: s.Changes(), Elapsed: time.Since(begun), Status: verified(ctx,
 				s),
@@ -272,35 +118,6 @@ func (r *RestoreReport) fill(s *converge.State, o Options, begun time.Time) rest
 		}
 		r.Remaining = remaining(ctx, s, o) // ControlPlane tells of Kubernetes
 	}
-}
-
-// readSource checks a snapshot that is on the workstation.
-func readSource(ctx context.Context, cluster *inventory.Cluster, log *slog.Logger, how RestoreOptions, s *restore.Restore) error {
-	s.Source, s.CAKeyLost, s.MakesCopy, s.AskCopy = how.Source, how.NewCA, how.Copy, how.AskCopy
-	s.Source.File = how.File
-	if how.File == "" || isOnHost(cluster, how.File) {
-		return nil
-	}
-	return s.Read(ctx, how.Identity, log)
-}
-
-// runRestore takes the steps on the locked hosts.
-func runRestore(ctx context.Context, s *restore.Restore, how RestoreOptions, guards shared.Guards, conclude restoreConclusion) error {
-	defer shared.Tidy(ctx, s.Run, s.TidyTools)
-	shared.UseClient(s.State)
-	err := s.Do(ctx, restoreSteps(s, how, guards, conclude)...)
-	if err == nil {
-		return nil
-	}
-	if errors.Is(err, engine.ErrDeclined) {
-		return engine.ErrDeclined
-	}
-	failure := shared.WithJournals(ctx, s.Run, err)
-	if ctx.Err() == nil {
-		_ = s.SaveReplaced(ctx) // the next run tries again
-	}
-	s.NoteWayBack()
-	return failure
 }
 
 // remaining returns the problems that status reports after an operation, if the options ask for them.
@@ -312,8 +129,37 @@ func remaining(ctx context.Context, s *converge.State, o Options) []Finding {
 	return asked.Remaining
 }
 
-// isOnHost reports whether a name has the form HOST:PATH, and is no file on the workstation.
-func isOnHost(cluster *inventory.Cluster, name string) bool {
-	_, err := os.Stat(name)
-	return err != nil && slices.ContainsFunc(cluster.Hosts, func(h inventory.Host) bool { return strings.HasPrefix(name, h.Name+":/") })
+// AbortReport is the outcome of an AbortRestore that succeeded.
+type AbortReport struct {
+	// Aborted is false if no restore has stopped a member.
+	Aborted bool
+	Changes int
+	Elapsed time.Duration
+	// Status is nil unless all hosts of the inventory had a member of the old cluster, which is verified then. With
+	// Options.AskKubernetes its findings are the problems that status still reports.
+	Status *Status
+}
+
+// AbortRestore gives up a restore or a recovery that was interrupted before its cluster had a quorum. The old
+// members get their data, programs and units back, and start again. No write is lost. It refuses if the
+// new members may have served.
+func AbortRestore(ctx context.Context, cluster *inventory.Cluster, o Options) (*AbortReport, error) {
+	begun := time.Now()
+	o = o.withDefaults()
+	s, err := begin("restore", cluster, o)
+	if err != nil {
+		return nil, err
+	}
+	defer finish(s, o)
+	shared.UseClient(s)
+	report := &AbortReport{}
+	report.Aborted, err = restore.RunAbort(ctx, s, func(ctx context.Context) { report.Status = new(verified(ctx, s)) })
+	if err != nil {
+		return nil, err
+	}
+	report.Changes, report.Elapsed = s.Changes(), time.Since(begun)
+	if report.Status != nil {
+		report.Status.Findings = append(report.Status.Findings, remaining(ctx, s, o)...)
+	}
+	return report, nil
 }

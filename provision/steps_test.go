@@ -14,6 +14,8 @@ import (
 	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/operation/adoption"
+	"muster/provision/internal/operation/apply"
+	"muster/provision/internal/operation/removal"
 	"muster/provision/internal/operation/restore"
 	"muster/provision/internal/step/kube"
 	"muster/provision/inventory"
@@ -60,10 +62,11 @@ func TestNamesOfTheSteps(t *testing.T) {
 	}
 	var got strings.Builder
 	for _, operation := range [][]engine.Step{
-		newApplying(s, o.forApply(cluster)).Steps(),
-		append([]engine.Step{shared.LockSteps(s.Run)}, restoreSteps(&restore.Restore{State: s}, RestoreOptions{}, shared.Guards{}, nil)...),
-		resetSteps(s, ResetOptions{Data: true}),
-		{takeOverSteps(&adoption.Adoption{State: s})},
+		apply.NewRun(s, o.forApply(cluster)).Steps(),
+		append([]engine.Step{shared.LockSteps(s.Run)},
+			restore.Steps(&restore.Restore{State: s}, restore.Options{}, shared.Guards{}, nil)...),
+		removal.ResetSteps(s, removal.Options{Data: true}),
+		{adoption.TakeOverSteps(&adoption.Adoption{State: s})},
 	} {
 		for _, step := range engine.Flatten(operation...) {
 			if step.Name != "" { // the others have no events, or are not part of every run
@@ -87,8 +90,8 @@ func TestApplyTakesEveryPlannedChange(t *testing.T) {
 		s, err := begin("apply", h.load(extra), o)
 		h.must(err)
 		how := o.forApply(s.Cluster)
-		how.Conclude = func(context.Context, *converge.State, applyResult) {}
-		err = s.Do(t.Context(), newApplying(s, how).Steps()...)
+		how.Conclude = func(context.Context, *converge.State, apply.Result) {}
+		err = s.Do(t.Context(), apply.NewRun(s, how).Steps()...)
 		if finish(s, o); err != nil || s.Approval.Plan.Empty() {
 			t.Fatalf("with %q: error %v, or an empty plan", extra, err)
 		}

@@ -11,9 +11,11 @@ import (
 
 	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
+	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/actual"
+	"muster/provision/internal/host/desired"
 	"muster/provision/internal/host/hostdata"
 	"muster/provision/internal/host/phase"
 	"muster/provision/internal/host/supervisor"
@@ -24,6 +26,47 @@ import (
 	"muster/provision/internal/workstation"
 	"muster/provision/remote"
 )
+
+// RunAbort takes the steps of restore --abort. aborted is false if no restore has stopped a member.
+// It calls verified if the old cluster is whole and healthy again.
+func RunAbort(ctx context.Context, s *converge.State, verified func(context.Context)) (aborted bool, err error) {
+	a := &Abort{State: s}
+	err = s.Do(ctx,
+		engine.EachHostOr("connect", engine.Connect,
+			func(_ context.Context, failed engine.Errors) error { return leaveOutSome(s, failed) }),
+		engine.Once("lock", s.Lock),
+		engine.EachHost("facts", converge.ReadFactsAndTimeDisk),
+		engine.Once("preflight", func(ctx context.Context) error {
+			seen := s.Observer.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, SkipDataSources: true})
+			if err := s.Checks.CheckHosts(seen); err != nil {
+				return err
+			}
+			err := a.Find(ctx)
+			aborted = a.Found
+			return err
+		}),
+		engine.When(func() bool { return aborted },
+			engine.Once("stop", a.StopNew),
+			engine.Once("note/abort", a.Note),
+			engine.Once("give back", a.GiveBack),
+			engine.EachHost("start", a.Start),
+			engine.Once("tidy", a.Forget),
+			engine.Once("ready", func(ctx context.Context) error { return awaitOld(ctx, s, a.Begun, verified) }),
+		),
+	)
+	return aborted, shared.WithJournals(ctx, s.Run, err)
+}
+
+// leaveOutSome goes on without the hosts that cannot be reached, unless that is all of them.
+func leaveOutSome(s *converge.State, failed engine.Errors) error {
+	if len(failed) == len(s.Hosts) || errors.Is(failed, engine.ErrLocal) {
+		return failed
+	}
+	for _, e := range failed {
+		s.LeaveOut(s.Only(func(h *engine.Host) bool { return h.Name == e.Host })[0], fmt.Sprintf("this host is left out: %v", e.Err))
+	}
+	return nil
+}
 
 // Abort holds the steps. Each can be repeated.
 type Abort struct {
@@ -186,4 +229,32 @@ func (a *Abort) forgetPreparations(ctx context.Context) error {
 	return a.On(a.Hosts, func(h *engine.Host) error {
 		return h.ChangeByScript(ctx, "deleted the working files of the restore", switchover.RemoveWorking(h))
 	})
+}
+
+// awaitOld verifies the old cluster if it is whole. It may have been broken before the restore, which status explains.
+func awaitOld(ctx context.Context, s *converge.State, begun actual.Restoring, verified func(context.Context)) error {
+	hasNoMember := func(h *engine.Host) bool {
+		return h.Facts.Data != actual.DataFilled || h.Serving.PeerURL != h.Want.Member.PeerURL
+	}
+	// A recovery has stopped the members before it looked.
+	hadNoQuorum := !begun.Served && !begun.Recovers && begun.Snapshot != ""
+	if hadNoQuorum || len(s.Absent) > 0 || slices.ContainsFunc(s.Hosts, hasNoMember) {
+		return nil
+	}
+	mayBeSealed := begun.Recovers || begun == actual.Restoring{} // without a record it may have been a recovery
+	s.Members.Ready.Blocked = mayBeSealed
+	err := s.Members.AwaitReady(ctx)
+	if err == nil && mayBeSealed {
+		err = shared.LiftSeal(ctx, s)
+	}
+	if err == nil {
+		err = s.Verifier.Verify(ctx)
+	}
+	if err != nil {
+		cause := fmt.Errorf("the restore is given up and the old data is back, but the old cluster is not healthy: %w", err)
+		return hint.Add(cause, "run muster status")
+	}
+	s.Desired.Bundle, _, _ = s.PKI.Examine(desired.Certificates(s.Cluster)) // only for the dates in the report
+	verified(ctx)
+	return nil
 }

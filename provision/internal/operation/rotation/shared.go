@@ -8,9 +8,11 @@ import (
 
 	"muster/pki"
 	"muster/provision/hint"
+	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/actual"
 	"muster/provision/internal/host/desired"
+	"muster/provision/inventory"
 )
 
 // CheckShared returns the step for a CA that an adoption has found to be that of Kubernetes, too. muster
@@ -37,5 +39,33 @@ func (r *Rotation) CheckShared(until pki.Phase) func(context.Context) error {
 		}
 		r.Report(engine.Warning, "new CA", "", cause+"; give --etcd-cafile, --etcd-certfile and --etcd-keyfile of each kube-apiserver files of their own, and overwrite none that other flags name")
 		return nil
+	}
+}
+
+// MainSibling returns nil unless the cluster stores only some resources, and a sibling the rest.
+func MainSibling(cluster *inventory.Cluster) *inventory.Cluster {
+	for _, sibling := range cluster.Siblings() {
+		if len(cluster.Resources()) > 0 && len(sibling.Resources()) == 0 {
+			return sibling
+		}
+	}
+	return nil
+}
+
+// noteShared says what remains to do for the leaves that siblings share.
+func noteShared(s *converge.State) {
+	inThisRun := func(c *inventory.Cluster) bool {
+		return s.Cluster.Selection() != nil && slices.Contains(s.Cluster.Selection().Clusters, c)
+	}
+	if main := MainSibling(s.Cluster); main != nil {
+		if !inThisRun(main) {
+			s.Report(engine.Note, "certificates", "",
+				"the client certificates are shared; muster certs renew --all --cluster "+main.Name+" renews them")
+		}
+		return
+	}
+	for _, sibling := range slices.DeleteFunc(slices.Clone(s.Cluster.Siblings()), inThisRun) {
+		s.Report(engine.Note, "certificates", "",
+			"the client certificates are shared; muster certs renew --cluster "+sibling.Name+" installs them there")
 	}
 }

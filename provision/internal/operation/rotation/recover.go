@@ -1,4 +1,4 @@
-package provision
+package rotation
 
 import (
 	"context"
@@ -14,54 +14,32 @@ import (
 	"muster/pki/pemfile"
 	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/desired"
-	"muster/provision/internal/operation/rotation"
 	"muster/provision/internal/step/apiserver"
 	"muster/provision/internal/step/preflight"
 	"muster/provision/internal/workstation"
 	"muster/provision/inventory"
 )
 
-// Recovery is what RecoverCertificates has brought back.
-type Recovery struct {
-	Changes []pki.Change
-	// Missing is what no host has, by path.
-	Missing []string
-}
-
-// RecoverCertificates rebuilds the directory on the workstation from what the
-// hosts have. Only certificates that the hosts have renewed are replaced, also by a rotation of the CA, and no host is
-// changed. The CA key is not copied. Hosts that cannot be reached are warned
-// about: what only they have stays missing.
-func RecoverCertificates(ctx context.Context, cluster *inventory.Cluster, o Options) (*Recovery, error) {
-	o = o.withDefaults()
-	r, err := begin("certs recover", cluster, o)
-	if err != nil {
-		return nil, err
-	}
-	defer finish(r, o)
-	unreachable := reach(ctx, r.Run)
-	if err := someReached(r.Run, unreachable); err != nil {
-		return nil, shared.WithJournals(ctx, r.Run, err)
-	}
-	tellUnreached(r.Run, unreachable)
+// RecoverDirectory rebuilds the certificate directory from the hosts. unreachable says, in their order, which cannot be read.
+// missing is what no host has, by path.
+func RecoverDirectory(ctx context.Context, r *converge.State, unreachable []error) (changes []pki.Change, missing []string, err error) {
 	files := make([]map[string][]byte, len(r.Hosts))
 	failed := make([]error, len(r.Hosts))
 	var wg sync.WaitGroup
 	for i, h := range r.Hosts {
 		if unreachable[i] == nil {
-			wg.Go(func() { files[i], failed[i] = rotation.ReadCertificates(ctx, h) })
+			wg.Go(func() { files[i], failed[i] = ReadCertificates(ctx, h) })
 		}
 	}
 	wg.Wait()
 	if err := errors.Join(failed...); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	found := pki.Found{Hosts: map[string]pki.HostPairs{}}
 	if found.CA, found.PartlyTrusted, err = trustedCAs(r.Hosts, files); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	for i, h := range r.Hosts {
 		if len(files[i]["ca.crt"]) == 0 {
@@ -75,26 +53,26 @@ func RecoverCertificates(ctx context.Context, cluster *inventory.Cluster, o Opti
 	}
 	found.APIServerEtcdClient = deliveredClient(ctx, r.Run, files)
 	if len(found.CA) == 0 {
-		return nil, hint.Add(errors.New("no host has a certificate of this cluster"), "check that this is the right inventory")
+		return nil, nil, hint.Add(errors.New("no host has a certificate of this cluster"), "check that this is the right inventory")
 	}
 	wasShared, trusted := r.PKI.Shared(), r.PKI.Trusted()
 	if len(pki.NameCAs(slices.Concat(found.CA, found.PartlyTrusted), trusted)) > 0 && trusted != nil {
 		found.SameCluster, found.Abandoned = identify(ctx, r)
 	}
-	changes, missing, err := r.PKI.Restore(ctx, desired.Certificates(cluster), found)
+	changes, missing, err = r.PKI.Restore(ctx, desired.Certificates(r.Cluster), found)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if trusted != nil {
 		warnOfKeylessCAs(r, trusted)
 	}
 	if !wasShared && r.PKI.Shared() { // no plan has named these recipients, and none will
-		for _, line := range cluster.PKI.Recipients {
+		for _, line := range r.Cluster.PKI.Recipients {
 			recipient, _ := pki.ParseRecipient(line) // the inventory has checked it
 			r.Report(engine.Warning, "certificates", "", fmt.Sprintf("%s is in pki.recipients, and can decrypt the recovered keys", recipient))
 		}
 	}
-	return &Recovery{Changes: changes, Missing: missing}, nil
+	return changes, missing, nil
 }
 
 // identify reads what decides how a directory takes up a CA that it lacks. A host that cannot be read proves nothing.
@@ -178,7 +156,7 @@ func deliveredClient(ctx context.Context, r *engine.Run, files []map[string][]by
 		err := apiserver.Look(ctx, a)
 		if err == nil {
 			var have map[string][]byte
-			have, err = rotation.ReadCertificates(ctx, a)
+			have, err = ReadCertificates(ctx, a)
 			files = append(files, have)
 		}
 		if err != nil {

@@ -1,4 +1,4 @@
-package provision
+package removal
 
 import (
 	"context"
@@ -15,7 +15,6 @@ import (
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/actual"
-	"muster/provision/internal/operation/removal"
 	"muster/provision/internal/step/datasource"
 	"muster/provision/internal/step/install"
 	"muster/provision/internal/step/membership"
@@ -30,7 +29,7 @@ const beforeReset = "before-reset"
 // lastSave saves all data of a cluster before a reset deletes it. It deletes no snapshot of an earlier reset:
 // each may be the last one of its cluster.
 type lastSave struct {
-	*removal.Removal
+	*Removal
 	tools datasource.Reader
 	// stopped and sealed are what it has done to the members.
 	stopped shared.StoppedMembers
@@ -123,7 +122,7 @@ func (l *lastSave) save(ctx context.Context) error {
 			return l.saveFromMember(ctx, place, serving)
 		}
 	}
-	if !slices.ContainsFunc(l.Hosts, removal.HasStoredData) {
+	if !slices.ContainsFunc(l.Hosts, HasStoredData) {
 		return errors.New("the members have their data only in memory, and have no leader")
 	}
 	l.stopped.Hosts = l.Only(func(h *engine.Host) bool { return h.Facts.MemberRuns() })
@@ -187,7 +186,7 @@ func (l *lastSave) resume(ctx context.Context) {
 
 // record disables all members first. Otherwise a reboot could let some take writes that the recorded snapshot lacks.
 func (l *lastSave) record(ctx context.Context) error {
-	if err := l.On(l.Hosts, func(h *engine.Host) error { return removal.StopMember(ctx, h) }); err != nil || l.file == "" {
+	if err := l.On(l.Hosts, func(h *engine.Host) error { return StopMember(ctx, h) }); err != nil || l.file == "" {
 		return err
 	}
 	return l.On(l.Only(func(h *engine.Host) bool { return h.Facts.Record.CA != "" }), func(h *engine.Host) error {

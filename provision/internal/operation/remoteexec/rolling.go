@@ -1,4 +1,4 @@
-package provision
+package remoteexec
 
 import (
 	"cmp"
@@ -21,24 +21,7 @@ import (
 	"muster/provision/inventory"
 )
 
-// DefaultReturnTimeout is the default of RollingOptions.ReturnTimeout. A server can take minutes to test its memory.
-const DefaultReturnTimeout = 20 * time.Minute
-
-// RollingOptions say how ExecRolling takes the hosts.
-type RollingOptions struct {
-	// Hosts are the names of controllers, and of machines under kubernetes.apiservers. None means all controllers.
-	Hosts []string
-	// Siblings makes the controllers of the sibling clusters count as such hosts, too.
-	Siblings bool
-	// ReturnTimeout bounds the wait for a host after the command has ended there.
-	ReturnTimeout time.Duration
-	// ConfirmPause is asked about a cluster that accepts no writes while one of its members is away. Nil to go on.
-	ConfirmPause func(cluster string, voters int) (bool, error)
-	// Output, unless it is nil, returns where the output of a host is written as it comes.
-	Output func(host string) (stdout, stderr io.Writer)
-}
-
-// RollingError is the failure that has ended ExecRolling.
+// RollingError is the failure that has ended Rolling.
 type RollingError struct {
 	Err error
 	// Remaining are the hosts on which the command has failed or has not run.
@@ -48,28 +31,24 @@ type RollingError struct {
 func (e *RollingError) Error() string { return e.Err.Error() }
 func (e *RollingError) Unwrap() error { return e.Err }
 
-// ExecRolling runs a command that may reboot a host or restart its member, on one host at a time. It goes on
-// when the members and kube-apiservers of that host work again, including those of sibling clusters. It calls
-// each for every host on which the command has run. The error of a run that began is a *RollingError.
-// If a reboot cuts the command off before it has called one itself, the run goes on, and ends with an error.
-func ExecRolling(ctx context.Context, cluster *inventory.Cluster, o Options, exec ExecOptions, how RollingOptions, each func(ExecResult)) error {
-	o = o.withDefaults()
-	r := &rolling{exec: exec, how: how, each: each}
-	r.how.ReturnTimeout = cmp.Or(how.ReturnTimeout, DefaultReturnTimeout)
-	for _, c := range append([]*inventory.Cluster{cluster}, cluster.Siblings()...) {
-		s, err := begin("exec", c, o)
-		if err != nil {
-			return err
-		}
-		defer finish(s, o)
-		r.all = append(r.all, s)
-	}
+// RollingOptions are as in package provision. ReturnTimeout must be set.
+type RollingOptions struct {
+	Hosts         []string
+	Siblings      bool
+	ReturnTimeout time.Duration
+	ConfirmPause  func(cluster string, voters int) (bool, error)
+	Output        func(host string) (stdout, stderr io.Writer)
+}
+
+// Rolling runs a command on one host at a time. all has the runs of the cluster, and then those of its siblings.
+func Rolling(ctx context.Context, all []*converge.State, exec Options, how RollingOptions, each func(Result)) error {
+	r := &rolling{exec: exec, how: how, each: each, all: all}
 	if err := r.choose(); err != nil {
 		return err
 	}
 	err := r.all[0].Do(ctx, engine.Once("connect", r.connect), engine.Once("check", r.confirmPauses), engine.Once("run", r.run))
-	if errors.Is(err, ErrDeclined) {
-		return ErrDeclined
+	if errors.Is(err, engine.ErrDeclined) {
+		return engine.ErrDeclined
 	}
 	if err != nil {
 		return &RollingError{Err: shared.WithJournals(ctx, r.all[0].Run, err), Remaining: engine.Names(r.left)}
@@ -77,11 +56,11 @@ func ExecRolling(ctx context.Context, cluster *inventory.Cluster, o Options, exe
 	return nil
 }
 
-// rolling is a run of ExecRolling.
+// rolling is a run of Rolling.
 type rolling struct {
-	exec ExecOptions
+	exec Options
 	how  RollingOptions
-	each func(ExecResult)
+	each func(Result)
 	// all has the cluster, and then its siblings that have a member on one of the machines.
 	all []*converge.State
 	// left are the machines on which the command has yet to succeed.
@@ -205,7 +184,7 @@ func (r *rolling) confirmPauses(ctx context.Context) error {
 		if ok, err := r.how.ConfirmPause(s.Cluster.Name, voters); err != nil {
 			return engine.Local(err)
 		} else if !ok {
-			return ErrDeclined
+			return engine.ErrDeclined
 		}
 	}
 	return nil

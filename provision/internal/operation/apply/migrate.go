@@ -1,4 +1,4 @@
-package provision
+package apply
 
 import (
 	"context"
@@ -7,22 +7,24 @@ import (
 	"muster/provision/internal/collector"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/phase"
+	"muster/provision/internal/operation/recovery"
+	"muster/provision/internal/operation/restore"
 )
 
 // migrationIsInterrupted reports whether an earlier apply has ended in the switch to another server,
 // and all hosts are there to resume it.
-func (a *applying) migrationIsInterrupted() bool {
+func (a *Run) migrationIsInterrupted() bool {
 	s := a.s
 	state := collector.TargetOf(s.Run).Phase()
 	begun := state.Operation == phase.Restore && state.Record.ChangesServer && !state.Record.Aborting
 	return begun && state.Blocks() && len(s.Absent)+len(s.Replaces) == 0
 }
 
-func (a *applying) needsMigration() bool { return a.s.Migration.ServerChange != nil }
+func (a *Run) needsMigration() bool { return a.s.Migration.ServerChange != nil }
 
 // migrate creates the cluster again on its locked hosts, with the server of the inventory and all of its data.
 // The revision goes on where it was, because no write is given up.
-func (a *applying) migrate(ctx context.Context) error {
+func (a *Run) migrate(ctx context.Context) error {
 	s := a.s
 	a.migrates = true
 	if err := s.Planner.BeginAgain(); err != nil {
@@ -30,7 +32,7 @@ func (a *applying) migrate(ctx context.Context) error {
 	}
 	shared.UseClient(s)
 	var left []string
-	err := migrateServer(ctx, s, a.o.Guards, func(ctx context.Context, result restoreResult) {
+	err := recovery.Migrate(ctx, s, a.o.Guards, func(ctx context.Context, result restore.Result) {
 		a.o.Migrated(ctx, s)
 		left = result.ControlPlane.Left
 	})

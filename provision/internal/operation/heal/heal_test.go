@@ -1,4 +1,4 @@
-package provision
+package heal
 
 import (
 	"testing"
@@ -19,7 +19,7 @@ func TestReplacesOnly(t *testing.T) {
 		"another member":                {plan.Change{Action: plan.Remove, Kind: plan.Member, Name: "old"}, false},
 		"a note":                        {plan.Change{Host: "b", Action: plan.Note, Kind: plan.File, Name: "/etc/x"}, true},
 	} {
-		if err := replacesOnly(&plan.Plan{Changes: []plan.Change{test.change}}, "a"); (err == nil) != test.allowed {
+		if err := ReplacesOnly(&plan.Plan{Changes: []plan.Change{test.change}}, "a"); (err == nil) != test.allowed {
 			t.Errorf("a change %s: %v", name, err)
 		}
 	}

@@ -1,4 +1,4 @@
-package provision
+package remoteexec
 
 import (
 	"context"
@@ -25,7 +25,7 @@ const (
 	returnPoll = time.Second
 )
 
-// turn is the part of ExecRolling on one machine.
+// turn is the part of Rolling on one machine.
 type turn struct {
 	*rolling
 	machine *engine.Host
@@ -33,7 +33,7 @@ type turn struct {
 
 	id     string
 	before collector.Aftermath
-	result ExecResult
+	result Result
 	// cutOff reports that the command has no exit status of its own. Only a reboot explains that.
 	cutOff bool
 	// quietSince is when the machine last had nothing pending.
