@@ -100,7 +100,9 @@ func rotate(ctx context.Context, cluster *inventory.Cluster, o Options, until pk
 		return nil, err
 	}
 	defer finish(s, o)
-	r := &rotation.Rotation{State: s, Follows: follows, Prepared: o.Prepared}
+	r := rotation.New(s)
+	r.Follows = follows
+	r.Prepared = o.Prepared
 	if err := s.Do(ctx, rotation.RotateSteps(s, r, until)...); err != nil {
 		return nil, shared.Explain(ctx, s.Run, err)
 	}

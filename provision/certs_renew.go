@@ -62,14 +62,17 @@ func runRenewal(ctx context.Context, cluster *inventory.Cluster, o Options, whic
 		return nil, err
 	}
 	defer finish(s, o)
-	r := &rotation.Rotation{State: s, KeepNames: !which.All}
+	r := rotation.New(s)
+	r.KeepNames = !which.All
 	var unreachable []error
 	var reached *pki.Rotation
 	due := which.All
 	err = s.Do(ctx,
 		engine.If(!due, engine.Once("look", func(ctx context.Context) error {
 			unreachable = glance(ctx, s)
-			look := rotation.Rotation{State: s, KeepNames: true, Due: &due}
+			look := rotation.New(s)
+			look.KeepNames = true
+			look.Due = &due
 			return look.RenewCertificates(which.dueIn(cluster))(ctx)
 		})),
 		engine.When(func() bool { return due },

@@ -85,7 +85,9 @@ func certificatesDue(ctx context.Context, cluster *inventory.Cluster, o Options)
 	defer finish(s, o)
 	glance(ctx, s)
 	var due bool
-	look := rotation.Rotation{State: s, KeepNames: true, Due: &due}
+	look := rotation.New(s)
+	look.KeepNames = true
+	look.Due = &due
 	err = look.RenewCertificates(Renewal{}.dueIn(cluster))(ctx)
 	if err == nil && !due && !o.ByHand { // otherwise the renewal notes its own run
 		s.Ledger.RememberRenewal(ctx)

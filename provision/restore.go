@@ -69,7 +69,8 @@ type ControlPlane = kube.Outcome
 // file and its bump.
 func InterruptedRestore(ctx context.Context, cluster *inventory.Cluster, o Options, request string) (found *restore.Interrupted, err error) {
 	unseen := withReachable(ctx, "restore", cluster, o, func(s *converge.State) error {
-		found, err = restore.FindInterrupted(ctx, s, func(begun string) bool { return request == "" || request == begun })
+		found, err = restore.FindInterrupted(ctx, s.Observer, s.Members,
+			func(begun string) bool { return request == "" || request == begun })
 		return nil
 	})
 	if unseen != nil {
@@ -86,23 +87,24 @@ func InterruptedRestore(ctx context.Context, cluster *inventory.Cluster, o Optio
 // that is there is moved aside and kept, and saved on the workstation if possible. A run that was
 // interrupted is repeated with the same file.
 func Restore(ctx context.Context, cluster *inventory.Cluster, o Options, how RestoreOptions) (*RestoreReport, error) {
-	begun, s := time.Now(), &restore.Restore{}
+	begun, source := time.Now(), &restore.Snapshot{}
 	o = o.withDefaults()
 	ctx = metered(ctx, o)
-	defer s.RemoveScratch()
-	err := restore.ReadSource(ctx, cluster, o.Log, restore.Options(how), s) // before any host is contacted
-	if err == nil {
-		s.State, err = begin("restore", cluster, o)
+	defer source.RemoveScratch()
+	if err := restore.ReadSource(ctx, cluster, o.Log, restore.Options(how), source); err != nil { // before any host is contacted
+		return nil, err
 	}
+	s, err := begin("restore", cluster, o)
 	if err != nil {
 		return nil, err
 	}
-	defer finish(s.State, o)
+	defer finish(s, o)
 	if err := s.Do(ctx, shared.LockSteps(s.Run)); err != nil {
 		return nil, shared.WithJournals(ctx, s.Run, err)
 	}
 	report := &RestoreReport{}
-	if err := restore.Run(ctx, s, restore.Options(how), o.guards(cluster), report.fill(s.State, o, begun)); err != nil {
+	r := restore.New(s, source, restore.Request{MakesCopy: how.Copy, AskCopy: how.AskCopy, CAKeyLost: how.NewCA})
+	if err := restore.Run(ctx, r, restore.Options(how), o.guards(cluster), report.fill(s, o, begun)); err != nil {
 		return nil, err
 	}
 	return report, nil

@@ -64,7 +64,7 @@ func TestNamesOfTheSteps(t *testing.T) {
 	for _, operation := range [][]engine.Step{
 		apply.NewRun(s, o.forApply(cluster)).Steps(),
 		append([]engine.Step{shared.LockSteps(s.Run)},
-			restore.Steps(&restore.Restore{State: s}, restore.Options{}, shared.Guards{}, nil)...),
+			restore.Steps(restore.New(s, nil, restore.Request{}), restore.Options{}, shared.Guards{}, nil)...),
 		removal.ResetSteps(s, removal.Options{Data: true}),
 		{adoption.TakeOverSteps(&adoption.Adoption{State: s})},
 	} {

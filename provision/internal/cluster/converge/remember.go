@@ -11,7 +11,7 @@ import (
 // Update changes the ledger of the cluster, and never that of its original.
 func (s *Ledger) Update(change func(*workstation.Ledger)) { s.update(workstation.Update, change) }
 
-// UpdateMembers is Note for a change of the cluster's ID or members, which also goes into the certificate directory.
+// UpdateMembers is Update for a change of the cluster's ID or members, which also goes into the certificate directory.
 func (s *Ledger) UpdateMembers(change func(*workstation.Ledger)) {
 	s.update(workstation.UpdateMembers, change)
 }

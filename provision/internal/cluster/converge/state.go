@@ -1,5 +1,5 @@
 // Package converge makes the hosts of a cluster what the inventory says. It surveys the hosts
-// and the members, makes a plan, and carries out the changes of the plan and no others.
+// and the members, makes a plan, and carries out the changes of the plan and no others. State lists its parts.
 package converge
 
 import (

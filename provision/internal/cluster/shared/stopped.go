@@ -18,40 +18,41 @@ type StoppedMembers struct {
 }
 
 // StartAgain undoes the stop after a failure, unless the switch has begun. It also works after the operator has interrupted.
-func (m StoppedMembers) StartAgain(ctx context.Context, s *converge.State) {
+func (m StoppedMembers) StartAgain(ctx context.Context, members *membership.Cluster) {
 	if len(m.Hosts) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.Members.Ready.Timeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), members.Ready.Timeout)
 	defer cancel()
 	// The record of the switch may have reached a host although its write has failed.
-	err := s.On(s.Hosts, func(h *engine.Host) error { return converge.ReadFactsWithoutBinaries(ctx, h) })
-	if err != nil || slices.ContainsFunc(s.Hosts, func(h *engine.Host) bool { return h.Facts.Restoring.Recovers }) {
+	err := members.On(members.Hosts, func(h *engine.Host) error { return converge.ReadFactsWithoutBinaries(ctx, h) })
+	if err != nil || slices.ContainsFunc(members.Hosts, func(h *engine.Host) bool { return h.Facts.Restoring.Recovers }) {
 		return
 	}
 	down := slices.DeleteFunc(m.Hosts, func(h *engine.Host) bool { return h.Facts.MemberRuns() })
 	if len(down) == 0 {
 		return
 	}
-	s.Report(engine.Note, "stop", "", "no data was replaced; starting the members again")
-	err = s.On(down, func(h *engine.Host) error { return service.Start(ctx, h) })
+	members.Report(engine.Note, "stop", "", "no data was replaced; starting the members again")
+	err = members.On(down, func(h *engine.Host) error { return service.Start(ctx, h) })
 	if err == nil && m.Served {
-		err = LiftSeal(ctx, s)
+		err = LiftSeal(ctx, members)
 	}
 	if err != nil {
-		s.Report(engine.Warning, "stop", "", fmt.Sprintf("the members may still be stopped, or refuse writes (%v); run muster status", err))
+		members.Report(engine.Warning, "stop", "",
+			fmt.Sprintf("the members may still be stopped, or refuse writes (%v); run muster status", err))
 	}
 }
 
 // LiftSeal allows the writes that a recovery has blocked.
-func LiftSeal(ctx context.Context, s *converge.State) error {
-	c, err := s.Members.NewClients()
+func LiftSeal(ctx context.Context, members *membership.Cluster) error {
+	c, err := members.NewClients()
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	s.Members.Ready.Blocked = false
-	return membership.AllowWrites(ctx, c, s.Hosts...)
+	members.Ready.Blocked = false
+	return membership.AllowWrites(ctx, c, members.Hosts...)
 }
 
 // UseClient lets an operation ask the members, if the workstation has the certificates for that.

@@ -27,12 +27,16 @@ func isSealed(alarms []string) bool { return slices.ContainsFunc(alarms, members
 // moveDir is where the snapshots of a move are kept on the workstation.
 func (a transfer) moveDir() string { return a.Members.BackupDir("adopt") }
 
+func (a *Adoption) newRestore(source *restore.Snapshot) *restore.Restore {
+	return restore.New(a.State, source, restore.Request{Adopts: true})
+}
+
 // Resume finds the snapshot of an earlier run that has stopped members, or was
 // about to. When the old members serve again and take writes, that snapshot is
 // of no use any more.
 func (a *Adoption) Resume(ctx context.Context) error {
 	if a.proved() {
-		a.toMove = &restore.Restore{State: a.State, Adopts: true}
+		a.toMove = a.newRestore(&restore.Snapshot{})
 		return nil
 	}
 	sum := ""
@@ -54,8 +58,8 @@ func (a *Adoption) Resume(ctx context.Context) error {
 		for _, h := range a.Hosts {
 			held := datasource.Held{Host: h, Path: restore.Placed(h)}
 			if has, _ := held.Is(ctx, sum); has { // another host may answer
-				a.toMove = &restore.Restore{State: a.State, Source: restore.Source{File: held.String()}, Adopts: true}
-				return a.toMove.Open(ctx, "")
+				a.toMove = a.newRestore(&restore.Snapshot{Source: restore.Source{File: held.String()}})
+				return a.toMove.Loader.Open(ctx, "")
 			}
 		}
 	}
@@ -85,11 +89,11 @@ func (a transfer) forget(ctx context.Context) error {
 }
 
 func (a transfer) moves(ctx context.Context, path string, contents snapshot.Contents) (err error) {
-	a.toMove = &restore.Restore{State: a.State, File: path, Contents: contents, Saved: contents, Adopts: true}
+	a.toMove = a.newRestore(&restore.Snapshot{File: path, Contents: contents, Saved: contents})
 	if !a.Undoes {
-		return a.toMove.Open(ctx, "")
+		return a.toMove.Loader.Open(ctx, "")
 	}
-	if a.toMove.FileSum, err = snapshot.FileSum(path); err != nil {
+	if a.toMove.Snapshot.FileSum, err = snapshot.FileSum(path); err != nil {
 		return engine.Local(err)
 	}
 	return nil
@@ -115,11 +119,11 @@ func (a *Adoption) Preload(ctx context.Context) error {
 		a.Report(engine.Warning, "build", "", fmt.Sprintf("the data moves through this workstation while writes are blocked, because no host can save a snapshot: %v", err))
 		return ctx.Err()
 	}
-	a.preloaded = &restore.Restore{State: a.State, Source: restore.Source{File: saved.Path}, Adopts: true}
-	if err := a.preloaded.Open(ctx, ""); err != nil {
+	a.preloaded = a.newRestore(&restore.Snapshot{Source: restore.Source{File: saved.Path}})
+	if err := a.preloaded.Loader.Open(ctx, ""); err != nil {
 		return err
 	}
-	return a.preloaded.Preload(ctx)
+	return a.preloaded.Builder.Preload(ctx)
 }
 
 // Seal has all members refuse writes and saves the snapshot that is moved: every
@@ -150,7 +154,7 @@ func (a *Adoption) Seal(ctx context.Context) error {
 		return fmt.Errorf("the snapshot ends at revision %d, but the members are at revision %d although writes are blocked", saved.Revision, first.revision)
 	}
 	if a.toMove = a.preloaded; a.toMove != nil {
-		return a.toMove.Advance(ctx, saved.Path, saved.Contents)
+		return a.toMove.Builder.Advance(ctx, saved.Path, saved.Contents)
 	}
 	path := filepath.Join(a.transfer().moveDir(), saved.SHA256+".db") // by this name an interrupted run finds it again
 	if err := os.Rename(saved.Path, path); err != nil {
@@ -176,18 +180,20 @@ func (a *Adoption) Note(ctx context.Context, h *engine.Host) error {
 	if a.toMove == nil {
 		return writeAdoption(ctx, h, adoption, "recorded how to start the old etcd in "+h.Want.Paths.Adoption)
 	}
-	adoption.Snapshot, adoption.Revision = a.toMove.Contents.SHA256, a.toMove.Contents.Revision
+	adoption.Snapshot, adoption.Revision = a.toMove.Snapshot.Contents.SHA256, a.toMove.Snapshot.Contents.Revision
 	return writeAdoption(ctx, h, adoption, "recorded the snapshot in "+h.Want.Paths.Adoption)
 }
 
 // Distribute has the hosts copy the snapshot from each other, see Restore.
-func (a *Adoption) Distribute(ctx context.Context) error { return a.toMove.Distribute(ctx) }
+func (a *Adoption) Distribute(ctx context.Context) error { return a.toMove.Transfer.Distribute(ctx) }
 
 // Upload places the snapshot on the host. The members go on meanwhile.
-func (a *Adoption) Upload(ctx context.Context, h *engine.Host) error { return a.toMove.Upload(ctx, h) }
+func (a *Adoption) Upload(ctx context.Context, h *engine.Host) error {
+	return a.toMove.Transfer.Upload(ctx, h)
+}
 
 // Build builds and compares the new stores, see Restore.
-func (a *Adoption) Build(ctx context.Context) error { return a.toMove.Build(ctx) }
+func (a *Adoption) Build(ctx context.Context) error { return a.toMove.Builder.Build(ctx) }
 
 // TidyTools removes the temporary files that no later run needs.
 func (a *Adoption) TidyTools(ctx context.Context, h *engine.Host) error {
@@ -195,17 +201,19 @@ func (a *Adoption) TidyTools(ctx context.Context, h *engine.Host) error {
 	if move == nil {
 		return nil
 	}
-	move.RemoveScratch()
-	return move.TidyTools(ctx, h)
+	move.Snapshot.RemoveScratch()
+	return move.Switch.TidyTools(ctx, h)
 }
 
 // PutAside has the new member begin with the snapshot, see Restore.
 func (a *Adoption) PutAside(ctx context.Context, h *engine.Host) error {
-	return a.toMove.PutAside(ctx, h)
+	return a.toMove.Switch.PutAside(ctx, h)
 }
 
 // Tidy removes what only the move needed.
-func (a *Adoption) Tidy(ctx context.Context, h *engine.Host) error { return a.toMove.Tidy(ctx, h) }
+func (a *Adoption) Tidy(ctx context.Context, h *engine.Host) error {
+	return a.toMove.Switch.Tidy(ctx, h)
+}
 
 // proved reports whether an earlier run has passed the point of no return. The snapshot may be gone then.
 func (a *Adoption) proved() bool { return a.earlier.Is(phase.Adoption, phase.Switched) || a.written() }
@@ -244,7 +252,7 @@ func (a transfer) compare(ctx context.Context, outcome string) error {
 		return err
 	}
 	defer c.Close()
-	want := a.toMove.Contents
+	want := a.toMove.Snapshot.Contents
 	hashes := map[uint32]string{}
 	for _, h := range a.Hosts {
 		is, err := a.stateOf(ctx, c, h)

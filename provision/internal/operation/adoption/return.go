@@ -84,7 +84,7 @@ func (a transfer) noteReturn(ctx context.Context, h *engine.Host) error {
 			return err
 		}
 	}
-	adoption.Returning = a.toMove.Contents.SHA256
+	adoption.Returning = a.toMove.Snapshot.Contents.SHA256
 	return writeAdoption(ctx, h, adoption, "recorded the snapshot for the old member")
 }
 
@@ -127,7 +127,7 @@ func (a transfer) unpackOldData(ctx context.Context, h *engine.Host) error {
 	if err != nil {
 		return fmt.Errorf("%s: read the version of the old member: %w", h.Name, err)
 	}
-	return a.toMove.Unpack(ctx, h, old.Sibling(hostdata.UnpackedSuffix), adoption.Owner, oldName(h), adoption.ReturnMembers, older)
+	return a.toMove.Builder.Unpack(ctx, h, old.Sibling(hostdata.UnpackedSuffix), adoption.Owner, oldName(h), adoption.ReturnMembers, older)
 }
 
 // restoreOldData gives the old member the data that unpackOldData has built. What it had when it

@@ -46,7 +46,8 @@ func (a transfer) prepareReturn(ctx context.Context) error {
 				return do(ctx, h)
 			}
 		}
-		err = a.DoWithin(ctx, engine.EachHost("snapshot", ifAwaited(a.toMove.Upload)), engine.EachHost("build", ifAwaited(a.unpackOldData)))
+		err = a.DoWithin(ctx, engine.EachHost("snapshot", ifAwaited(a.toMove.Transfer.Upload)),
+			engine.EachHost("build", ifAwaited(a.unpackOldData)))
 	}
 	if err = cmp.Or(err, ctx.Err()); err == nil || a.earlier.Operation == phase.Return {
 		return err

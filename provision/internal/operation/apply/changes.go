@@ -61,7 +61,7 @@ func (a *Run) awaitReady(ctx context.Context) error {
 	if err := a.s.Members.AwaitReady(ctx); err != nil || !a.s.Members.Ready.Blocked {
 		return err
 	}
-	return shared.LiftSeal(ctx, a.s)
+	return shared.LiftSeal(ctx, a.s.Members)
 }
 
 // deliverBeforeRestarts gives the kube-apiservers their files before they have to connect again. While

@@ -18,7 +18,7 @@ import (
 func (r *Recovery) Choose(ask func(Choice) (bool, error)) func(context.Context) error {
 	return func(ctx context.Context) error {
 		if r.seen == nil {
-			r.seen = r.Observer.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, Tools: &r.tools})
+			r.seen = r.observer.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, Tools: &r.tools})
 		}
 		find, inMemory, err := r.decide()
 		if r.quorum != nil && (find == nil || !slices.ContainsFunc(find.Copies, find.isOther)) {
@@ -32,7 +32,7 @@ func (r *Recovery) Choose(ask func(Choice) (bool, error)) func(context.Context) 
 				find.Without = append(find.Without, h.Name)
 			}
 		}
-		r.Past.Learn(ctx, r.State, datasource.Found(r.seen.Evidence))
+		r.Past.Learn(ctx, r.observer, r.copy, datasource.Found(r.seen.Evidence))
 		if !r.seen.Original.Present() {
 			find.Moves = r.Past.Moves(r.Hosts)
 		} else {
@@ -49,7 +49,7 @@ func (r *Recovery) Choose(ask func(Choice) (bool, error)) func(context.Context) 
 		if !ok {
 			return engine.ErrDeclined
 		}
-		return r.Risks.Permit(ctx)
+		return r.risks.Permit(ctx)
 	}
 }
 
@@ -61,14 +61,14 @@ func (r *Recovery) announce() error {
 	decision := diagnosis.Rebuild(r.seen.Evidence, diagnosis.Request{From: r.From})
 	if !r.byHand() {
 		back := diagnosis.Operation{Action: diagnosis.GoBack, Snapshot: diagnosis.Restored{At: decision.Source.Holds, Decision: &decision}}
-		if err := r.Risks.Foresee(diagnosis.Allow(back, r.seen.Evidence)); err != nil {
+		if err := r.risks.Foresee(diagnosis.Allow(back, r.seen.Evidence)); err != nil {
 			return err
 		}
 	}
 	if r.mayTakeWrites(r.chosen.Copies[0].Host) {
-		return r.Risks.Announce(diagnosis.WritesNotBlocked)
+		return r.risks.Announce(diagnosis.WritesNotBlocked)
 	}
-	return r.Risks.Announce()
+	return r.risks.Announce()
 }
 
 // findOf describes a decision. Unless the operator has named a host, it refuses to drop writes that

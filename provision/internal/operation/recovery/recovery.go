@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 
+	"muster/pki"
 	"muster/provision/archive"
 	"muster/provision/base/reading"
 	"muster/provision/hint"
@@ -16,6 +17,7 @@ import (
 	"muster/provision/internal/host/actual"
 	"muster/provision/internal/operation/restore"
 	"muster/provision/internal/step/datasource"
+	"muster/provision/internal/step/membership"
 )
 
 // Copy is the data that a host has.
@@ -44,7 +46,16 @@ func (f *Choice) isOther(c Copy) bool { return c.Differs || c.Cluster != f.Copie
 
 // Recovery holds the steps that save the most complete copy.
 type Recovery struct {
-	*converge.State
+	*engine.Run
+	pki      *pki.Store
+	members  *membership.Cluster
+	copy     *converge.Copy
+	risks    *converge.Risks
+	observer *converge.Observer
+	ledger   *converge.Ledger
+	servers  *converge.Servers
+	checks   *converge.Checks
+
 	// From is the host whose copy is used; empty for the most complete one.
 	From string
 	// ChangesServer says that the cluster may have its quorum, and only gets another server. No write may be lost then.
@@ -72,22 +83,29 @@ type Recovery struct {
 	refused    bool // it could not, and the operator has not accepted that
 }
 
+func newRecovery(s *converge.State) *Recovery {
+	return &Recovery{
+		Run: s.Run, pki: s.PKI, members: s.Members, copy: s.Copy, risks: s.Risks, observer: s.Observer, ledger: s.Ledger,
+		servers: s.Servers, checks: s.Checks,
+	}
+}
+
 // RefuseQuorum reads the evidence, and refuses a cluster that still serves all of its writes. If a
 // host was named, Choose does it: that host may have a history which the others have lost.
 func (r *Recovery) RefuseQuorum(ctx context.Context) error {
-	r.seen = r.Observer.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, Compare: r.From != "", Tools: &r.tools})
-	r.Observer.Findings = r.seen.Findings
-	if err := r.Checks.CheckHosts(r.seen); err != nil {
+	r.seen = r.observer.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, Compare: r.From != "", Tools: &r.tools})
+	r.observer.Findings = r.seen.Findings
+	if err := r.checks.CheckHosts(r.seen); err != nil {
 		return err
 	}
-	if f, found := r.Observer.Findings.With(diagnosis.RestoredByHand).First(); found {
+	if f, found := r.observer.Findings.With(diagnosis.RestoredByHand).First(); found {
 		if r.byHand() {
 			return nil
 		}
 		return engine.Local(hint.Add(errors.New(f.Where+": "+f.What), f.Remedy))
 	}
-	_, rebuilds := r.Observer.Findings.Rebuild()
-	if r.From != "" && (rebuilds || len(r.Observer.Findings.With(diagnosis.DataDiffers)) > 0) {
+	_, rebuilds := r.observer.Findings.Rebuild()
+	if r.From != "" && (rebuilds || len(r.observer.Findings.With(diagnosis.DataDiffers)) > 0) {
 		return nil
 	}
 	if err := diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Salvage}, r.seen.Evidence); err != nil {
@@ -112,7 +130,7 @@ func (r *Recovery) Inspect(ctx context.Context, h *engine.Host) error {
 	case data.Found != nil && data.Found.Problem != "":
 		h.Warn("the data cannot be used: " + data.Found.Problem)
 	case data.Found == nil && h.Facts.Data == actual.DataFilled: // a copy that was not read may be the best one
-		found, err := r.tools.Inspect(ctx, r.Observer.Sources(), h)
+		found, err := r.tools.Inspect(ctx, r.observer.Sources(), h)
 		seen.Data = reading.Of(diagnosis.Data{Found: found}, err)
 		return err
 	}

@@ -32,13 +32,13 @@ func (r *Recovery) Resume(ctx context.Context) error {
 		cause := fmt.Errorf("the restore that started at %s was interrupted after it had stopped the members",
 			state.Record.Begun.Local().Format(time.DateTime))
 		return engine.Local(hint.Add(cause, diagnosis.UnfinishedRestoreFix(state.CanAbort, state.Record.Aborting)))
-	case state.Phase == phase.Switched && restore.DamageSince(ctx, r.State, state) != nil:
+	case state.Phase == phase.Switched && restore.DamageSince(ctx, r.observer, state) != nil:
 		return ctx.Err()
 	case state.Phase != phase.Switched && r.formerServes(ctx, state):
 		cause := errors.New("the former members serve again since the recovery was interrupted, and may have taken writes")
 		return engine.Local(hint.Add(cause, "run muster restore --abort to keep them, and then muster status"))
 	}
-	begun, err := restore.FindInterrupted(ctx, r.State, func(string) bool { return true })
+	begun, err := restore.FindInterrupted(ctx, r.observer, r.members, func(string) bool { return true })
 	if begun != nil {
 		r.File, r.Bump, r.Resumed = begun.File, begun.Bump, true
 	}
@@ -51,7 +51,7 @@ func (r *Recovery) formerServes(ctx context.Context, state phase.State) bool {
 	if len(running) == 0 {
 		return false
 	}
-	seen := r.Observer.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, SkipDataSources: true})
+	seen := r.observer.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, SkipDataSources: true})
 	return slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool {
 		return slices.Contains(running, h.Name) && h.Serves() && len(h.Alarms()) == 0
 	})
@@ -92,11 +92,11 @@ func (r *Recovery) Save(ctx context.Context) error {
 // saveCopy leaves the snapshot on its host if the hosts can build their stores from it.
 func (r *Recovery) saveCopy(ctx context.Context, host string) error {
 	if datasource.CanBuild(r.Hosts) {
-		held, err := r.tools.Hold(ctx, r.Observer.Sources(), host)
+		held, err := r.tools.Hold(ctx, r.observer.Sources(), host)
 		r.File = held.String()
 		return err
 	}
-	file, contents, err := r.tools.Save(ctx, r.Observer.Sources(), host, r.Members.BackupDir("recover"))
+	file, contents, err := r.tools.Save(ctx, r.observer.Sources(), host, r.members.BackupDir("recover"))
 	if err == nil {
 		r.File = file
 		r.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %s",
@@ -118,7 +118,7 @@ func (r *Recovery) saveOtherHistory(ctx context.Context) error {
 		return nil
 	}
 	other := r.chosen.Copies[at]
-	file, contents, err := r.tools.Keep(ctx, r.Observer.Sources(), other.Host, r.Members.BackupDir("before-restore"))
+	file, contents, err := r.tools.Keep(ctx, r.observer.Sources(), other.Host, r.members.BackupDir("before-restore"))
 	if err != nil {
 		r.Report(engine.Warning, "save", other.Host, fmt.Sprintf("the other history cannot be saved (%v); its data is only moved aside", err))
 		return ctx.Err()

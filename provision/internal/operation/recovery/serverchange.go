@@ -15,8 +15,8 @@ import (
 	"muster/provision/internal/step/service"
 )
 
-// HasAllWrites stands for the question of a recovery in a change of the server, which must lose nothing.
-func HasAllWrites(found Choice) (bool, error) {
+// hasAllWrites stands for the question of a recovery in a change of the server, which must lose nothing.
+func hasAllWrites(found Choice) (bool, error) {
 	var cause string
 	switch {
 	case len(found.Without) > 0:
@@ -33,11 +33,11 @@ func HasAllWrites(found Choice) (bool, error) {
 // PrepareChange takes the place of RefuseQuorum in a change of the server. It does all that can come before the stop.
 func (r *Recovery) PrepareChange(ctx context.Context) error {
 	var size, inUse int64
-	for _, v := range r.Observer.Roster.Views {
+	for _, v := range r.observer.Roster.Views {
 		size, inUse = max(size, v.DBSize), max(inUse, v.DBInUse)
 	}
 	need := size + restore.Room(size) // with the snapshot that is made of the data
-	found, err := preflight.Examiner{Run: r.Run, Store: r.PKI}.Examine(r.Hosts, func(e *preflight.Exam) error {
+	found, err := preflight.Examiner{Run: r.Run, Store: r.pki}.Examine(r.Hosts, func(e *preflight.Exam) error {
 		datasource.CheckRoom(e, "the change of the server", need)
 		return nil
 	})
@@ -49,21 +49,21 @@ func (r *Recovery) PrepareChange(ctx context.Context) error {
 	}
 	// The two servers count a little differently. The restore measures the snapshot, but only after the stop.
 	data := converge.NewData{Hosts: r.Hosts, Size: size, InUse: func(context.Context, bool) (int64, error) { return inUse, nil }}
-	if err := r.Servers.CheckOutcome(ctx, data); err != nil {
+	if err := r.servers.CheckOutcome(ctx, data); err != nil {
 		return err
 	}
 	r.fromMember = slices.ContainsFunc(r.Hosts,
-		func(h *engine.Host) bool { return !datasource.CanSaveLater(ctx, r.Observer.Sources(), h, size, need) })
+		func(h *engine.Host) bool { return !datasource.CanSaveLater(ctx, r.observer.Sources(), h, size, need) })
 	if r.fromMember {
 		err = r.startStopped(ctx)
 	} else {
-		err = r.On(r.Hosts, func(h *engine.Host) error { _, err := r.tools.Program(ctx, r.Observer.Sources(), h); return err })
+		err = r.On(r.Hosts, func(h *engine.Host) error { _, err := r.tools.Program(ctx, r.observer.Sources(), h); return err })
 	}
 	if err != nil {
 		return err
 	}
-	r.seen = r.Observer.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, Tools: &r.tools})
-	return r.Checks.CheckHosts(r.seen)
+	r.seen = r.observer.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, Tools: &r.tools})
+	return r.checks.CheckHosts(r.seen)
 }
 
 // startStopped brings back the members that an interrupted run has stopped, because only a running one can send its data.
@@ -75,7 +75,7 @@ func (r *Recovery) startStopped(ctx context.Context) error {
 	if err := r.On(stopped, func(h *engine.Host) error { return service.Start(ctx, h) }); err != nil {
 		return err
 	}
-	r.Members.Ready.Blocked = true
-	defer func() { r.Members.Ready.Blocked = false }()
-	return r.Members.AwaitReady(ctx)
+	r.members.Ready.Blocked = true
+	defer func() { r.members.Ready.Blocked = false }()
+	return r.members.AwaitReady(ctx)
 }

@@ -23,7 +23,7 @@ func (b *rebuild) steps() []engine.Step {
 		engine.When(func() bool { return !r.Resumed }, shared.WithTidy(s.Run, r.Tidy,
 			engine.If(!r.ChangesServer, engine.Once("quorum", r.RefuseQuorum)),
 			engine.If(r.ChangesServer, engine.Once("preflight", r.PrepareChange)),
-			engine.Once("preflight", (&restore.Restore{State: s, CAKeyLost: b.how.NewCA}).CheckCAKey),
+			engine.Once("preflight", restore.New(s, &restore.Snapshot{}, restore.Request{CAKeyLost: b.how.NewCA}).CheckCAKey),
 			engine.Once("permit", b.foresee),
 			engine.EachHost("inspect", r.Inspect),
 			engine.Once("confirm", r.Choose(b.how.Confirm)),
@@ -37,14 +37,16 @@ func (b *rebuild) steps() []engine.Step {
 
 // Run takes the steps of recover.
 func Run(ctx context.Context, s *converge.State, how Options, guards shared.Guards, conclude restore.Conclusion) error {
-	b := &rebuild{s: s, recovery: &Recovery{State: s, From: how.From}, how: how, guards: guards, conclude: conclude}
+	b := &rebuild{s: s, recovery: newRecovery(s), how: how, guards: guards, conclude: conclude}
+	b.recovery.From = how.From
 	return b.run(ctx)
 }
 
 // Migrate is a recovery on locked hosts that only gives the cluster the server of the inventory, and loses no write.
 func Migrate(ctx context.Context, s *converge.State, guards shared.Guards, conclude restore.Conclusion) error {
-	how := Options{Confirm: HasAllWrites}
-	b := &rebuild{s: s, recovery: &Recovery{State: s, ChangesServer: true}, how: how, guards: guards, conclude: conclude}
+	how := Options{Confirm: hasAllWrites}
+	b := &rebuild{s: s, recovery: newRecovery(s), how: how, guards: guards, conclude: conclude}
+	b.recovery.ChangesServer = true
 	return b.run(ctx)
 }
 
@@ -66,7 +68,7 @@ func (b *rebuild) run(ctx context.Context) error {
 	err := b.s.Do(ctx, b.steps()...)
 	switch {
 	case b.restoring != nil: // the restore has asked the hosts about its failure
-		defer b.restoring.RemoveScratch()
+		defer b.restoring.Snapshot.RemoveScratch()
 	case errors.Is(err, engine.ErrDeclined):
 		return engine.ErrDeclined
 	default:
@@ -76,7 +78,7 @@ func (b *rebuild) run(ctx context.Context) error {
 		}
 	}
 	if err != nil {
-		b.stopped.StartAgain(ctx, b.s)
+		b.stopped.StartAgain(ctx, b.s.Members)
 	}
 	return err
 }
@@ -128,9 +130,12 @@ func (b *rebuild) restore(ctx context.Context) error {
 	}
 	s.Operation = "restore"
 	s.Observer.Readings, s.Observer.Findings = nil, nil // the members have stopped since
-	b.restoring = &restore.Restore{State: s, Recovers: true, ChangesServer: r.ChangesServer, Before: r.Other}
-	b.restoring.SetPast(r.Past)
-	read := func(ctx context.Context) error { return restore.ReadSource(ctx, s.Cluster, s.Log, next, b.restoring) }
+	b.restoring = restore.New(s, &restore.Snapshot{}, restore.Request{
+		Recovers: true, ChangesServer: r.ChangesServer, MakesCopy: next.Copy, CAKeyLost: next.NewCA, Before: r.Other, Past: r.Past,
+	})
+	read := func(ctx context.Context) error {
+		return restore.ReadSource(ctx, s.Cluster, s.Log, next, b.restoring.Snapshot)
+	}
 	if err := s.Do(ctx, engine.Once("resume", read)); err != nil {
 		return err
 	}

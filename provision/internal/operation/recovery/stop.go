@@ -86,13 +86,14 @@ func (r *Recovery) keepWrites(ctx context.Context, h *engine.Host) error {
 	if !r.inMemory {
 		return ctx.Err()
 	}
-	saved, err := r.Members.SaveFrom(ctx, snapshot.Place{Dir: r.Members.BackupDir("recover"), File: fmt.Sprintf("running-%d.db", time.Now().UnixMilli())}, h)
+	saved, err := r.members.SaveFrom(ctx,
+		snapshot.Place{Dir: r.members.BackupDir("recover"), File: fmt.Sprintf("running-%d.db", time.Now().UnixMilli())}, h)
 	if err != nil {
 		return err
 	}
 	r.File = saved.Path
 	if !clone {
-		r.Ledger.Update(func(e *workstation.Ledger) { e.Saved(saved.ClusterID, saved.Revision) })
+		r.ledger.Update(func(e *workstation.Ledger) { e.Saved(saved.ClusterID, saved.Revision) })
 	}
 	return ctx.Err()
 }
@@ -100,14 +101,15 @@ func (r *Recovery) keepWrites(ctx context.Context, h *engine.Host) error {
 // newClients uses the certificates of the host if its member cannot be asked with those of the
 // workstation: a renewal can restart the members.
 func (r *Recovery) newClients(ctx context.Context, h *engine.Host) (*membership.Clients, error) {
-	if _, err := r.Members.Status(ctx, h); err != nil {
+	if _, err := r.members.Status(ctx, h); err != nil {
 		files, err := rotation.ReadCertificates(ctx, h)
 		if err != nil {
 			return nil, err
 		}
-		r.Members.CA, r.Members.Client = files["ca.crt"], pki.Pair{Cert: files["healthcheck-client.crt"], Key: files["healthcheck-client.key"]}
+		r.members.CA, r.members.Client = files["ca.crt"], pki.Pair{Cert: files["healthcheck-client.crt"],
+			Key: files["healthcheck-client.key"]}
 	}
-	return r.Members.NewClients()
+	return r.members.NewClients()
 }
 
 // blockWrites lets recover go on after a failure that the operator accepts, because that may be the last way to keep the data.
@@ -137,7 +139,7 @@ func (r *Recovery) permitUnblocked(ctx context.Context, h *engine.Host, cause er
 		r.Report(engine.Warning, "stop", h.Name, fmt.Sprintf("writes cannot be blocked (%v); the last writes before the stop may be lost", cause))
 		return nil
 	}
-	err := r.Risks.Permit(ctx, converge.Risk(diagnosis.WritesNotBlocked, cause.Error()))
+	err := r.risks.Permit(ctx, converge.Risk(diagnosis.WritesNotBlocked, cause.Error()))
 	r.refused = err != nil
 	return err
 }
@@ -145,7 +147,7 @@ func (r *Recovery) permitUnblocked(ctx context.Context, h *engine.Host, cause er
 func (r *Recovery) allowWrites(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, sealTimeout)
 	defer cancel()
-	c, err := r.Members.NewClients()
+	c, err := r.members.NewClients()
 	if err == nil {
 		defer c.Close()
 		err = membership.AllowWrites(ctx, c, r.Hosts...)

@@ -12,12 +12,12 @@ import (
 
 // controlPlane returns the kube-apiservers, which are to do without the member of Host.
 func (r *Removal) controlPlane() (kube.Plane, kube.Removal) {
-	plane, removal := r.Kubernetes.ControlPlane(), kube.Removal{Changes: r.lists}
+	plane, removal := r.kubernetes.ControlPlane(), kube.Removal{Changes: r.lists}
 	is := func(h inventory.Host) bool { return h.Name == r.Host }
 	plane.Members.Leaving = []inventory.Host{r.Cluster.Hosts[slices.IndexFunc(r.Cluster.Hosts, is)]}
 	plane.Members.Staying = slices.DeleteFunc(slices.Clone(r.Cluster.Hosts), func(h inventory.Host) bool {
 		// A host can be in the inventory before it has joined, or after it was removed.
-		return is(h) || !slices.ContainsFunc(r.Observer.Roster.Members, func(l planning.Listed) bool { return l.Name == h.Name })
+		return is(h) || !slices.ContainsFunc(r.observer.Roster.Members, func(l planning.Listed) bool { return l.Name == h.Name })
 	})
 	removal.Members = plane.Members.Leaving
 	return plane, removal
@@ -37,7 +37,7 @@ func (r *Removal) checkAPIServers(ctx context.Context, move *planning.Move) erro
 func (r *Removal) releaseAPIServers(ctx context.Context, move *planning.Move) error {
 	plane, removal := r.controlPlane()
 	if move != nil && move.Alive {
-		if err := r.Kubernetes.BeforeRemoval(ctx, plane, removal); err != nil {
+		if err := r.kubernetes.BeforeRemoval(ctx, plane, removal); err != nil {
 			return err
 		}
 	}

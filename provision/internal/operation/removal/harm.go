@@ -18,11 +18,11 @@ func (r *Removal) ForeseeReset() error {
 	o := r.outlook(nil)
 	leavers := diagnosis.Leavers{Others: o.Others, Working: o.Working}
 	for _, h := range r.Hosts {
-		if l, listed := r.Observer.Roster.Members.Find(h.Want.Member); listed && !l.Learner {
+		if l, listed := r.observer.Roster.Members.Find(h.Want.Member); listed && !l.Learner {
 			leavers.Voters = append(leavers.Voters, h.Name)
 		}
 	}
-	if len(r.Observer.Roster.Members) == 0 && !r.Copy.Is && !r.Outlived() {
+	if len(r.observer.Roster.Members) == 0 && !r.copy.Is && !r.Outlived() {
 		// A stopped member is part of no quorum, but without its data the others may never get one again.
 		erases := r.Data && slices.ContainsFunc(r.Hosts, hasData)
 		switch known := collector.Remembered(r.Cluster); {
@@ -32,7 +32,7 @@ func (r *Removal) ForeseeReset() error {
 			leavers.Unknown = "the members run, but none sends the member list"
 		}
 	}
-	return r.Risks.Foresee(diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Uninstall, Leavers: leavers}, diagnosis.Evidence{}))
+	return r.risks.Foresee(diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Uninstall, Leavers: leavers}, diagnosis.Evidence{}))
 }
 
 func (r *Removal) wasVerified() bool {
@@ -41,12 +41,12 @@ func (r *Removal) wasVerified() bool {
 
 // AnnounceRemove shows the harm of deleting the data of a member that has writes of its own.
 func (r *Removal) AnnounceRemove(context.Context) error {
-	f, differs := r.Observer.Findings.With(diagnosis.HistoryDiffers, diagnosis.Split).About(r.Host)
+	f, differs := r.observer.Findings.With(diagnosis.HistoryDiffers, diagnosis.Split).About(r.Host)
 	if !r.Data || !differs {
-		return r.Risks.Announce()
+		return r.risks.Announce()
 	}
 	erase := diagnosis.Operation{Action: diagnosis.Erase, Unsaved: r.Host + ": " + f.What, Instead: "omit --data, which keeps it on the host"}
-	return cmp.Or(r.Risks.Foresee(diagnosis.Allow(erase, diagnosis.Evidence{})), r.Risks.Announce())
+	return cmp.Or(r.risks.Foresee(diagnosis.Allow(erase, diagnosis.Evidence{})), r.risks.Announce())
 }
 
 // HasStoredData reports whether a host has data on its disk, also if an operation has moved it aside.
@@ -67,8 +67,8 @@ func (r *Removal) MayHaveOnlyCopy() bool {
 // lacksOwnWrites reports whether no client has written a key since the restore. It is false if that is unknown.
 // The revision does not tell: muster's own test key raises it, and so do the leases of the backup when they expire.
 func (r *Removal) lacksOwnWrites(ctx context.Context) bool {
-	serving := r.Only(func(h *engine.Host) bool { return r.Observer.Roster.Views[h.Name].Leader != 0 })
-	c, err := r.Members.NewClients()
+	serving := r.Only(func(h *engine.Host) bool { return r.observer.Roster.Views[h.Name].Leader != 0 })
+	c, err := r.members.NewClients()
 	if len(serving) == 0 || err != nil {
 		return false
 	}
@@ -77,7 +77,7 @@ func (r *Removal) lacksOwnWrites(ctx context.Context) bool {
 	if err != nil {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.Members.Ready.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, r.members.Ready.Timeout)
 	defer cancel()
 	written, err := client.Get(ctx, "\x00", clientv3.WithFromKey(), clientv3.WithKeysOnly(), clientv3.WithLimit(1),
 		clientv3.WithMinModRev(serving[0].Facts.Record.Began+1))

@@ -40,12 +40,12 @@ func (r *Removal) Leave(host string) func(context.Context) error {
 			}
 		}
 		if move != nil {
-			c, err := r.Members.NewClients()
+			c, err := r.members.NewClients()
 			if err != nil {
 				return err
 			}
 			defer c.Close()
-			if err := c.Remove(ctx, r.Observer.Roster, *move); err != nil {
+			if err := c.Remove(ctx, r.observer.Roster, *move); err != nil {
 				return engine.OnHost(host, err)
 			}
 		}
@@ -57,7 +57,7 @@ func (r *Removal) Leave(host string) func(context.Context) error {
 
 // leaving returns the removal of a host's member; nil when it is not in the cluster any more.
 func (r *Removal) leaving(h *engine.Host) (*planning.Move, error) {
-	members := r.Observer.Roster.Members
+	members := r.observer.Roster.Members
 	if len(members) == 0 {
 		return nil, hint.Add(errors.New("no member answers, and without a majority no member can be removed"), "start the members (see muster status)")
 	}

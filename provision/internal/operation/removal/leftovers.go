@@ -73,7 +73,7 @@ func (r *Removal) findLeftovers(ctx context.Context, h *engine.Host) (l leftover
 	}
 	if b := r.Cluster.Backup; b != nil && path.IsAbs(b.To) {
 		what := "the continuous backup, which other members may need; if it is on a file server, only unmount it"
-		if r.Copy.BackupBelongsToOriginal() { // after a drill, this is the backup of production
+		if r.copy.BackupBelongsToOriginal() { // after a drill, this is the backup of production
 			what = "DO NOT DELETE: the continuous backup of the original cluster; only unmount it"
 		}
 		l.kept = append(l.kept, hostdata.Kept{Host: h.Name, Path: b.To, What: what})
@@ -165,7 +165,7 @@ func (r *Removal) deletesSnapshot(h *engine.Host, m *snapshot.Manifest) bool {
 		return m == nil || m.Member == h.Name
 	case record.ClusterID == "" || m == nil || m.Member != h.Name || m.ClusterID == "":
 		return false
-	case r.Copy.Is: // the clusters that a copy has replaced include its original
+	case r.copy.Is: // the clusters that a copy has replaced include its original
 		return m.ClusterID == record.ClusterID
 	}
 	// If the cluster ends here, they may be all that is left of it.

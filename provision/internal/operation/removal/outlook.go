@@ -11,14 +11,14 @@ import (
 )
 
 func (r *Removal) outlook(removal map[string][]string) hostdata.Outlook {
-	o := hostdata.Outlook{Removal: removal, Copy: r.Copy.Is}
+	o := hostdata.Outlook{Removal: removal, Copy: r.copy.Is}
 	cleared := r.Only(func(h *engine.Host) bool { return r.Host == "" || r.Host == h.Name })
-	o.Serves = slices.ContainsFunc(cleared, func(h *engine.Host) bool { return r.Observer.Roster.Views[h.Name].Leader != 0 })
+	o.Serves = slices.ContainsFunc(cleared, func(h *engine.Host) bool { return r.observer.Roster.Views[h.Name].Leader != 0 })
 	o.Silent = slices.ContainsFunc(cleared, func(h *engine.Host) bool {
-		return h.Facts.Unit.Running() && r.Observer.Roster.Views[h.Name].MemberID == 0
+		return h.Facts.Unit.Running() && r.observer.Roster.Views[h.Name].MemberID == 0
 	})
-	for _, l := range r.Observer.Roster.Members {
-		switch leaves := slices.ContainsFunc(cleared, func(h *engine.Host) bool { return r.Observer.Roster.ID(h) == l.ID }); {
+	for _, l := range r.observer.Roster.Members {
+		switch leaves := slices.ContainsFunc(cleared, func(h *engine.Host) bool { return r.observer.Roster.ID(h) == l.ID }); {
 		case leaves && l.Learner:
 			o.Members++
 		case leaves:
@@ -33,7 +33,7 @@ func (r *Removal) outlook(removal map[string][]string) hostdata.Outlook {
 	// The list of a serving member is newer than the ledger.
 	o.Elsewhere = o.Others > 0 || !o.Serves && (r.Outlived() || collector.Remembered(r.Cluster).OrZero().Unlisted > 0)
 	for _, a := range r.APIServers {
-		if r.Host == "" && len(apiserver.Delivered(a, r.PKI)) > 0 {
+		if r.Host == "" && len(apiserver.Delivered(a, r.pki)) > 0 {
 			o.APIServers = append(o.APIServers, a.Name)
 		}
 	}

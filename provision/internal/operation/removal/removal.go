@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"muster/kvserver/report"
+	"muster/pki"
 	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
@@ -21,6 +22,7 @@ import (
 	"muster/provision/internal/host/supervisor"
 	"muster/provision/internal/step/apiserver"
 	"muster/provision/internal/step/install"
+	"muster/provision/internal/step/membership"
 	"muster/provision/internal/step/preflight"
 	"muster/provision/plan"
 	"muster/provision/remote"
@@ -28,7 +30,15 @@ import (
 
 // Removal removes the cluster from the hosts of a run.
 type Removal struct {
-	*converge.State
+	*engine.Run
+	pki        *pki.Store
+	members    *membership.Cluster
+	copy       *converge.Copy
+	risks      *converge.Risks
+	observer   *converge.Observer
+	ledger     *converge.Ledger
+	kubernetes *converge.Kubernetes
+
 	// Data says that the data of the members is removed, too.
 	Data bool
 
@@ -49,12 +59,19 @@ type Removal struct {
 	leftovers map[string]leftovers // by host
 }
 
+func newRemoval(s *converge.State) *Removal {
+	return &Removal{
+		Run: s.Run, pki: s.PKI, members: s.Members, copy: s.Copy, risks: s.Risks, observer: s.Observer, ledger: s.Ledger,
+		kubernetes: s.Kubernetes,
+	}
+}
+
 // Look finds data directories that earlier operations have moved aside, and other copies of the data.
 // In a reset it comes after AskMembers.
 func (r *Removal) Look(ctx context.Context) error {
-	r.Copy.Find()
+	r.copy.Find()
 	r.continuesElsewhere = r.outlivedByQuorum() || r.hasMoved()
-	r.isDrill = r.Copy.Is && r.Data && r.Host == "" && r.lacksOwnWrites(ctx)
+	r.isDrill = r.copy.Is && r.Data && r.Host == "" && r.lacksOwnWrites(ctx)
 	r.copies, r.leftovers = map[string][]string{}, map[string]leftovers{}
 	for _, h := range r.Hosts {
 		for _, aside := range h.Facts.Aside {
@@ -78,26 +95,26 @@ func (r *Removal) Look(ctx context.Context) error {
 
 // AskMembers finds the hosts whose members vote in a cluster that has further members.
 func (r *Removal) AskMembers(ctx context.Context) error {
-	r.Copy.Find()
+	r.copy.Find()
 	running := r.Only(func(h *engine.Host) bool {
-		_, apart := r.Observer.Findings.With(diagnosis.Split).About(h.Name) // it has the member list of another cluster
+		_, apart := r.observer.Findings.With(diagnosis.Split).About(h.Name) // it has the member list of another cluster
 		return h.Facts.Unit.Running() && !apart
 	})
 	if len(running) == 0 {
 		return nil
 	}
-	if err := r.Observer.Ask(ctx, running); err != nil {
+	if err := r.observer.Ask(ctx, running); err != nil {
 		r.Log.Debug("cannot ask the members", "error", err)
 	}
 	r.voters = map[string]int{}
 	others := 0
-	for _, l := range r.Observer.Roster.Members {
-		if !slices.ContainsFunc(r.Hosts, func(h *engine.Host) bool { return r.Observer.Roster.ID(h) == l.ID }) && !l.Learner {
+	for _, l := range r.observer.Roster.Members {
+		if !slices.ContainsFunc(r.Hosts, func(h *engine.Host) bool { return r.observer.Roster.ID(h) == l.ID }) && !l.Learner {
 			others++
 		}
 	}
 	for _, h := range r.Hosts {
-		if l, ok := r.Observer.Roster.Members.Find(h.Want.Member); ok && !l.Learner && h.Facts.Unit.Running() && others > 0 {
+		if l, ok := r.observer.Roster.Members.Find(h.Want.Member); ok && !l.Learner && h.Facts.Unit.Running() && others > 0 {
 			r.voters[h.Name] = others
 		}
 	}
@@ -118,7 +135,7 @@ func (r *Removal) Outlived() bool {
 		}
 	}
 	// A member that was down when it was removed does not know of that.
-	mostHaveLeft := former > 0 && former >= current && r.Observer.Roster.Leader == 0
+	mostHaveLeft := former > 0 && former >= current && r.observer.Roster.Leader == 0
 	return len(r.voters) > 0 || mostHaveLeft
 }
 
@@ -129,7 +146,7 @@ func (r *Removal) cautions(h *engine.Host) []string {
 	case others > 0:
 		return []string{fmt.Sprintf("ITS MEMBER VOTES IN A RUNNING CLUSTER with %d members on other hosts, which need it for the quorum "+
 			"(muster remove %s takes it out of the cluster first)", others, h.Name)}
-	case r.Host == "" && r.Observer.Roster.Views[h.Name].Leader != 0:
+	case r.Host == "" && r.observer.Roster.Views[h.Name].Leader != 0:
 		serving := "CLUSTER " + r.Cluster.Name + " IS SERVING: its clients, such as Kubernetes, lose their database"
 		// A drill has the name of its original. The warning stays whole, because a copy may have become production.
 		if h.Facts.Record.Copy {
@@ -210,10 +227,10 @@ func installed(h *engine.Host) []string {
 // Preflight refuses hosts on which something else than the cluster of the inventory may be
 // installed.
 func (r *Removal) Preflight(context.Context) error {
-	if err := preflight.Outdated(r.Run, r.PKI); err != nil {
+	if err := preflight.Outdated(r.Run, r.pki); err != nil {
 		return err
 	}
-	found, err := preflight.Examiner{Run: r.Run, Store: r.PKI}.Examine(r.Hosts, preflight.Privilege, r.checkOwner)
+	found, err := preflight.Examiner{Run: r.Run, Store: r.pki}.Examine(r.Hosts, preflight.Privilege, r.checkOwner)
 	if err != nil {
 		return err
 	}
@@ -221,7 +238,7 @@ func (r *Removal) Preflight(context.Context) error {
 	changed := slices.DeleteFunc(slices.Clone(r.APIServers), func(a *engine.Host) bool {
 		return r.Host != "" || a.Controller() != nil || a.CertificatesManagedElsewhere
 	})
-	more, err := preflight.Examiner{Run: r.Run, Store: r.PKI}.Examine(changed, preflight.Privilege)
+	more, err := preflight.Examiner{Run: r.Run, Store: r.pki}.Examine(changed, preflight.Privilege)
 	if err != nil {
 		return err
 	}
@@ -271,7 +288,7 @@ func (r *Removal) Confirm(ask func(map[string][]string) (bool, error)) func(cont
 			}
 		}
 		for _, a := range r.APIServers {
-			if paths := apiserver.Delivered(a, r.PKI); len(paths) > 0 {
+			if paths := apiserver.Delivered(a, r.pki); len(paths) > 0 {
 				removal[a.Name] = append(removal[a.Name], paths...)
 			}
 		}
@@ -287,7 +304,7 @@ func (r *Removal) Confirm(ask func(map[string][]string) (bool, error)) func(cont
 		if !ok {
 			return engine.ErrDeclined
 		}
-		return r.Risks.Permit(ctx)
+		return r.risks.Permit(ctx)
 	}
 }
 

@@ -47,24 +47,24 @@ func (l *lastSave) announce(context.Context) error {
 		return l.announceRest()
 	}
 	var size int64
-	for _, view := range l.Observer.Roster.Views {
+	for _, view := range l.observer.Roster.Views {
 		size = max(size, view.DBSize)
 	}
-	if err := scratch.CheckSpace(l.Members.BackupDir(beforeReset), size); err != nil {
-		if err := l.Risks.Foresee(unsaved(err)); err != nil {
+	if err := scratch.CheckSpace(l.members.BackupDir(beforeReset), size); err != nil {
+		if err := l.risks.Foresee(unsaved(err)); err != nil {
 			return err
 		}
 	}
-	return l.Risks.Announce(diagnosis.OnlyCopy)
+	return l.risks.Announce(diagnosis.OnlyCopy)
 }
 
 // announceRest lets an interrupted reset keep the flags of its first run.
 func (l *lastSave) announceRest() error {
 	isResumed := slices.ContainsFunc(l.Hosts, func(h *engine.Host) bool { return h.Facts.Record.ClusterID != "" && !h.Facts.Unit.Loaded })
 	if isResumed {
-		return l.Risks.Preview()
+		return l.risks.Preview()
 	}
-	return l.Risks.Announce()
+	return l.risks.Announce()
 }
 
 func unsaved(cause error) error {
@@ -80,9 +80,9 @@ func (l *lastSave) run(ctx context.Context) error {
 	err := l.save(ctx)
 	if err != nil && ctx.Err() == nil {
 		l.file = "" // a snapshot that was saved before the failure may lack writes, so it is no way back with all of them
-		err = l.Risks.Permit(ctx, unsaved(err))
+		err = l.risks.Permit(ctx, unsaved(err))
 	} else if err == nil {
-		err = l.Risks.Announce() // an acceptance that this run has not needed must not stay in a script
+		err = l.risks.Announce() // an acceptance that this run has not needed must not stay in a script
 	}
 	if err != nil {
 		l.resume(ctx)
@@ -108,13 +108,13 @@ func (l *lastSave) savedEarlier() string {
 }
 
 func (l *lastSave) save(ctx context.Context) error {
-	place := snapshot.Place{Dir: l.Members.BackupDir(beforeReset), Recipient: l.Cluster.Backup.EncryptTo()}
+	place := snapshot.Place{Dir: l.members.BackupDir(beforeReset), Recipient: l.Cluster.Backup.EncryptTo()}
 	if err := os.MkdirAll(place.Dir, 0o700); err != nil {
 		return err
 	}
-	serving := l.Only(func(h *engine.Host) bool { return l.Observer.Roster.Views[h.Name].Leader != 0 })
+	serving := l.Only(func(h *engine.Host) bool { return l.observer.Roster.Views[h.Name].Leader != 0 })
 	for _, h := range serving {
-		size := l.Observer.Roster.Views[h.Name].DBSize
+		size := l.observer.Roster.Views[h.Name].DBSize
 		if err := scratch.CheckSpace(place.Dir, size); err != nil { // the members need not stop for that
 			return err
 		}
@@ -129,7 +129,7 @@ func (l *lastSave) save(ctx context.Context) error {
 	if err := l.On(l.Hosts, func(h *engine.Host) error { return service.Stop(ctx, h) }); err != nil {
 		return err
 	}
-	all, err := l.tools.SaveStopped(ctx, l.Observer.Sources(), place)
+	all, err := l.tools.SaveStopped(ctx, l.observer.Sources(), place)
 	for _, saved := range slices.Backward(all) {
 		l.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: revision %d, %s, from %s",
 			saved.Path, saved.Revision, plural.Of(saved.Keys, "key"), saved.Member))
@@ -139,16 +139,16 @@ func (l *lastSave) save(ctx context.Context) error {
 }
 
 func (l *lastSave) canReadLater(ctx context.Context, h *engine.Host, size int64) bool {
-	if h.Facts.Data != actual.DataFilled || !datasource.CanSaveLater(ctx, l.Observer.Sources(), h, size, 0) {
+	if h.Facts.Data != actual.DataFilled || !datasource.CanSaveLater(ctx, l.observer.Sources(), h, size, 0) {
 		return false
 	}
-	_, err := l.tools.Program(ctx, l.Observer.Sources(), h)
+	_, err := l.tools.Program(ctx, l.observer.Sources(), h)
 	return err == nil
 }
 
 // saveFromMember is for data that only a running member can read. No write follows the snapshot.
 func (l *lastSave) saveFromMember(ctx context.Context, place snapshot.Place, serving []*engine.Host) error {
-	c, err := l.Members.NewClients()
+	c, err := l.members.NewClients()
 	if err != nil {
 		return err
 	}
@@ -158,7 +158,7 @@ func (l *lastSave) saveFromMember(ctx context.Context, place snapshot.Place, ser
 		return fmt.Errorf("block writes: %w", err)
 	}
 	l.Changed("save", "blocked writes on all members")
-	saved, err := l.Members.Save(ctx, place)
+	saved, err := l.members.Save(ctx, place)
 	if err == nil {
 		l.note(saved)
 	}
@@ -168,18 +168,18 @@ func (l *lastSave) saveFromMember(ctx context.Context, place snapshot.Place, ser
 // note lets status name the snapshot, should the run end before it has printed the way back.
 func (l *lastSave) note(saved *snapshot.Saved) {
 	l.file = saved.Path
-	l.Ledger.Update(func(e *workstation.Ledger) { e.Saved(saved.ClusterID, saved.Revision) })
+	l.ledger.Update(func(e *workstation.Ledger) { e.Saved(saved.ClusterID, saved.Revision) })
 }
 
 // resume lets the cluster serve again, also after the operator has interrupted.
 func (l *lastSave) resume(ctx context.Context) {
-	l.stopped.StartAgain(ctx, l.State)
+	l.stopped.StartAgain(ctx, l.members)
 	if !l.sealed {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), l.Members.Ready.Timeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), l.members.Ready.Timeout)
 	defer cancel()
-	if err := shared.LiftSeal(ctx, l.State); err != nil {
+	if err := shared.LiftSeal(ctx, l.members); err != nil {
 		l.Report(engine.Warning, "save", "", fmt.Sprintf("writes may still be blocked (%v); run muster status", err))
 	}
 }

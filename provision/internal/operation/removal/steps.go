@@ -84,7 +84,11 @@ type Options struct {
 }
 
 func (o Options) removal(s *converge.State, host string) *Removal {
-	return &Removal{State: s, Data: o.Data, Host: host, Review: o.Review}
+	r := newRemoval(s)
+	r.Data = o.Data
+	r.Host = host
+	r.Review = o.Review
+	return r
 }
 
 func (o Options) tellKept(r *Removal) {
@@ -133,10 +137,10 @@ func forgetMember(ledger *converge.Ledger, host string) {
 // spareAPIServers leaves the certificates on the machines whose kube-apiserver outlives the hosts of the inventory.
 func spareAPIServers(ctx context.Context, r *Removal) error {
 	return r.On(r.APIServers, func(a *engine.Host) error {
-		if len(apiserver.Delivered(a, r.PKI)) == 0 {
+		if len(apiserver.Delivered(a, r.pki)) == 0 {
 			return nil
 		}
-		if err := r.Kubernetes.ControlPlane().MayDeleteFiles(ctx, a, r.Outlived()); err != nil {
+		if err := r.kubernetes.ControlPlane().MayDeleteFiles(ctx, a, r.Outlived()); err != nil {
 			a.CertificatesManagedElsewhere = true
 			a.Warn("the certificates of the kube-apiserver stay, because " + err.Error())
 		}

@@ -30,7 +30,7 @@ import (
 // RunAbort takes the steps of restore --abort. aborted is false if no restore has stopped a member.
 // It calls verified if the old cluster is whole and healthy again.
 func RunAbort(ctx context.Context, s *converge.State, verified func(context.Context)) (aborted bool, err error) {
-	a := &Abort{State: s}
+	a := newAbort(s)
 	err = s.Do(ctx,
 		engine.EachHostOr("connect", engine.Connect,
 			func(_ context.Context, failed engine.Errors) error { return leaveOutSome(s, failed) }),
@@ -41,17 +41,17 @@ func RunAbort(ctx context.Context, s *converge.State, verified func(context.Cont
 			if err := s.Checks.CheckHosts(seen); err != nil {
 				return err
 			}
-			err := a.Find(ctx)
-			aborted = a.Found
+			err := a.find(ctx)
+			aborted = a.found
 			return err
 		}),
 		engine.When(func() bool { return aborted },
-			engine.Once("stop", a.StopNew),
-			engine.Once("note/abort", a.Note),
-			engine.Once("give back", a.GiveBack),
-			engine.EachHost("start", a.Start),
-			engine.Once("tidy", a.Forget),
-			engine.Once("ready", func(ctx context.Context) error { return awaitOld(ctx, s, a.Begun, verified) }),
+			engine.Once("stop", a.stopNew),
+			engine.Once("note/abort", a.note),
+			engine.Once("give back", a.giveAllBack),
+			engine.EachHost("start", a.start),
+			engine.Once("tidy", a.forget),
+			engine.Once("ready", func(ctx context.Context) error { return awaitOld(ctx, s, a.begun, verified) }),
 		),
 	)
 	return aborted, shared.WithJournals(ctx, s.Run, err)
@@ -68,22 +68,28 @@ func leaveOutSome(s *converge.State, failed engine.Errors) error {
 	return nil
 }
 
-// Abort holds the steps. Each can be repeated.
-type Abort struct {
-	*converge.State
-	// Found reports that a restore has stopped members. Begun is its record; zero if it has not come to write one.
-	Found bool
-	Begun actual.Restoring
+// abort holds the steps of RunAbort. Each can be repeated.
+type abort struct {
+	*engine.Run
+	ledger *converge.Ledger
+
+	// found reports that a restore has stopped members. begun is its record; zero if it has not come to write one.
+	found bool
+	begun actual.Restoring
 }
 
-// Find refuses if the new members may have acknowledged a write.
-func (a *Abort) Find(context.Context) error {
+func newAbort(s *converge.State) *abort {
+	return &abort{Run: s.Run, ledger: s.Ledger}
+}
+
+// find refuses if the new members may have acknowledged a write.
+func (a *abort) find(context.Context) error {
 	switch state := collector.TargetOf(a.Run).Phase(); {
 	case state.Phase == phase.Preparing: // the members stop before the record is written
-		a.Found = slices.ContainsFunc(a.Hosts, isStopped)
+		a.found = slices.ContainsFunc(a.Hosts, isStopped)
 	case state.Operation != phase.Restore:
 	case state.CanAbort:
-		a.Found, a.Begun = true, state.Record
+		a.found, a.begun = true, state.Record
 	case state.Phase == phase.Switched:
 		cause := errors.New("the restore has started the new cluster, which may have taken writes, so it cannot be given up")
 		return engine.Local(hint.Add(cause, "run muster apply, which ends the restore and prints the command that returns to the replaced state"))
@@ -98,13 +104,13 @@ func isStopped(h *engine.Host) bool {
 	return h.Facts.Data == actual.DataFilled && h.Facts.Unit.Loaded && !h.Facts.MemberRuns()
 }
 
-// StopNew stops the new members, and decides again. Those that were starting may have got a quorum since Find.
-func (a *Abort) StopNew(ctx context.Context) error {
+// stopNew stops the new members, and decides again. Those that were starting may have got a quorum since find.
+func (a *abort) stopNew(ctx context.Context) error {
 	state := collector.TargetOf(a.Run).Phase()
 	running := a.Only(func(h *engine.Host) bool {
 		return state.HasNoHistory(h.Facts) && a.takesPart(h) && h.Facts.MemberRuns()
 	})
-	if len(running) == 0 || a.Begun.Aborting {
+	if len(running) == 0 || a.begun.Aborting {
 		return nil
 	}
 	if err := a.On(running, func(h *engine.Host) error { return service.Stop(ctx, h) }); err != nil {
@@ -113,20 +119,20 @@ func (a *Abort) StopNew(ctx context.Context) error {
 	if err := a.On(a.Hosts, func(h *engine.Host) error { return converge.ReadFactsAndTimeDisk(ctx, h) }); err != nil {
 		return err
 	}
-	refusal := a.Find(ctx)
+	refusal := a.find(ctx)
 	if refusal == nil {
 		return nil
 	}
 	return cmp.Or(a.On(running, func(h *engine.Host) error { return service.Start(ctx, h) }), refusal)
 }
 
-func (a *Abort) takesPart(h *engine.Host) bool {
+func (a *abort) takesPart(h *engine.Host) bool {
 	return h.Facts.Restoring.Snapshot != "" && !collector.TargetOf(a.Run).Phase().IsOutdated(h.Facts)
 }
 
-// Note records the decision on all hosts before the first one gets its data back. Otherwise a later run would
+// note records the decision on all hosts before the first one gets its data back. Otherwise a later run would
 // take the old data for that of the snapshot.
-func (a *Abort) Note(ctx context.Context) error {
+func (a *abort) note(ctx context.Context) error {
 	return a.On(a.Only(a.takesPart), func(h *engine.Host) error {
 		state := h.Facts.Restoring
 		state.Aborting = true
@@ -134,8 +140,8 @@ func (a *Abort) Note(ctx context.Context) error {
 	})
 }
 
-// GiveBack returns their data, programs, units and records to the old members.
-func (a *Abort) GiveBack(ctx context.Context) error {
+// giveAllBack returns their data, programs, units and records to the old members.
+func (a *abort) giveAllBack(ctx context.Context) error {
 	return a.On(a.Only(a.takesPart), func(h *engine.Host) error {
 		if err := giveBack(ctx, h); err != nil {
 			return err
@@ -177,8 +183,8 @@ func giveBack(ctx context.Context, h *engine.Host) error {
 	})
 }
 
-// Start starts the members that have their data.
-func (a *Abort) Start(ctx context.Context, h *engine.Host) error {
+// start starts the members that have their data.
+func (a *abort) start(ctx context.Context, h *engine.Host) error {
 	if h.Facts.Data != actual.DataFilled || h.Facts.MemberRuns() {
 		return nil
 	}
@@ -199,9 +205,9 @@ func forgetNewMachine(ctx context.Context, h *engine.Host) error {
 	return err
 }
 
-// Forget ends the restore on the hosts and in the ledger.
-func (a *Abort) Forget(ctx context.Context) error {
-	if a.Begun == (actual.Restoring{}) {
+// forget ends the restore on the hosts and in the ledger.
+func (a *abort) forget(ctx context.Context) error {
+	if a.begun == (actual.Restoring{}) {
 		return a.forgetPreparations(ctx)
 	}
 	begun := a.Only(a.takesPart)
@@ -210,22 +216,22 @@ func (a *Abort) Forget(ctx context.Context) error {
 		if record.ClusterID == "" && phase.Back(h.Facts.Restoring) == "" {
 			return forgetNewMachine(ctx, h)
 		}
-		record.Aborted = phase.Identity(a.Begun)
+		record.Aborted = phase.Identity(a.begun)
 		return install.Record(ctx, h, record, fmt.Sprintf("recorded the end of the restore in %s", h.Want.Paths.Record))
 	})
 	if err != nil {
 		return err
 	}
-	a.Ledger.Update(func(e *workstation.Ledger) {
-		if slices.Contains(strings.Split(a.Begun.Replaces, ","), e.ClusterID) {
+	a.ledger.Update(func(e *workstation.Ledger) {
+		if slices.Contains(strings.Split(a.begun.Replaces, ","), e.ClusterID) {
 			e.Resume()
 		}
 	})
 	return a.On(begun, func(h *engine.Host) error { return switchover.Forget(ctx, h) })
 }
 
-func (a *Abort) forgetPreparations(ctx context.Context) error {
-	a.Ledger.Update((*workstation.Ledger).Resume)
+func (a *abort) forgetPreparations(ctx context.Context) error {
+	a.ledger.Update((*workstation.Ledger).Resume)
 	return a.On(a.Hosts, func(h *engine.Host) error {
 		return h.ChangeByScript(ctx, "deleted the working files of the restore", switchover.RemoveWorking(h))
 	})
@@ -245,7 +251,7 @@ func awaitOld(ctx context.Context, s *converge.State, begun actual.Restoring, ve
 	s.Members.Ready.Blocked = mayBeSealed
 	err := s.Members.AwaitReady(ctx)
 	if err == nil && mayBeSealed {
-		err = shared.LiftSeal(ctx, s)
+		err = shared.LiftSeal(ctx, s.Members)
 	}
 	if err == nil {
 		err = s.Verifier.Verify(ctx)

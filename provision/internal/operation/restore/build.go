@@ -3,27 +3,33 @@ package restore
 import (
 	"context"
 	"fmt"
-	"slices"
+	"sync"
 
-	"muster/kvserver/report"
 	"muster/provision/base/plural"
 	"muster/provision/hint"
+	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/step/datasource"
 )
 
-func (s *Restore) builtOn(h *engine.Host) *report.Prepared {
-	return &s.supply.built[slices.Index(s.Hosts, h)]
-}
+// Builder builds the new data on each host, beside its running member.
+type Builder struct {
+	*engine.Run
+	observer *converge.Observer
+	tools    *datasource.Reader
+	snapshot *Snapshot
+	plan     *restorePlan
+	transfer *Transfer
 
-// hasStore reports whether a musterd has built its store in this run.
-func (s *Restore) hasStore(h *engine.Host) bool {
-	return len(s.supply.built) > 0 && *s.builtOn(h) != report.Prepared{}
+	// servers has the results of serverOf, by host.
+	servers sync.Map
+	// preloaded are the builds that wait for a sequel, in the order of the hosts.
+	preloaded []*datasource.Build
 }
 
 // Build has each host build its new data beside its member, and compares the results.
-func (s *Restore) Build(ctx context.Context) error {
-	hosts := s.Only(func(h *engine.Host) bool { return s.getsData(h) && s.needsSnapshot(h) })
+func (s *Builder) Build(ctx context.Context) error {
+	hosts := s.Only(func(h *engine.Host) bool { return s.plan.getsData(h) && s.transfer.needsSnapshot(h) })
 	err := s.On(hosts, func(h *engine.Host) error {
 		server, err := s.serverOf(ctx, h)
 		if err != nil {
@@ -47,14 +53,14 @@ func withBuildHint(err error) error {
 	return hint.Add(err, "no data was replaced; correct the cause and run the same command again, or use another snapshot")
 }
 
-func (s *Restore) compareBuilt() error {
-	hosts := s.Only(s.hasStore)
+func (s *Builder) compareBuilt() error {
+	hosts := s.Only(s.transfer.hasStore)
 	for _, h := range hosts {
-		got, first := s.builtOn(h), s.builtOn(hosts[0])
+		got, first := s.transfer.builtOn(h), s.transfer.builtOn(hosts[0])
 		switch {
-		case got.Revision != s.Contents.Revision || got.Keys != int64(s.Contents.Keys):
+		case got.Revision != s.snapshot.Contents.Revision || got.Keys != int64(s.snapshot.Contents.Keys):
 			return engine.Local(withBuildHint(fmt.Errorf("the new database of %s has %s at revision %d, but should have %d at revision %d",
-				h.Name, plural.Of(got.Keys, "key"), got.Revision, s.Contents.Keys, s.Contents.Revision)))
+				h.Name, plural.Of(got.Keys, "key"), got.Revision, s.snapshot.Contents.Keys, s.snapshot.Contents.Revision)))
 		case got.Hash != first.Hash:
 			return engine.Local(hint.Add(fmt.Errorf("the new databases of %s and %s differ", hosts[0].Name, h.Name),
 				"no data was replaced; check the memory and the disks of both hosts"))
@@ -65,9 +71,9 @@ func (s *Restore) compareBuilt() error {
 
 // discard gives the members their disk space back after a failed build. It also removes the snapshot,
 // which may be damaged, unless a later run needs this copy to resume.
-func (s *Restore) discard(ctx context.Context, hosts []*engine.Host) {
+func (s *Builder) discard(ctx context.Context, hosts []*engine.Host) {
 	err := s.On(hosts, func(h *engine.Host) error {
-		if h == s.supply.held.Host && (s.earlier.Blocks() || h.Facts.Adoption.Begun()) {
+		if h == s.snapshot.held.Host && (s.plan.earlier.Blocks() || h.Facts.Adoption.Begun()) {
 			return datasource.Remove(ctx, h, datasource.BuiltDir(h))
 		}
 		return datasource.Remove(ctx, h, datasource.BuiltDir(h), Placed(h))

@@ -10,6 +10,7 @@ import (
 
 	"muster/pki"
 	"muster/provision/hint"
+	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/actual"
@@ -17,59 +18,61 @@ import (
 	"muster/provision/inventory"
 )
 
+// authority gives the restored cluster its certificates, with a new CA if it needs one.
+type authority struct {
+	*engine.Run
+	pki          *pki.Store
+	copy         *converge.Copy
+	certificates *converge.Certificates
+	installer    *converge.Installer
+
+	keyLost bool // Request.CAKeyLost
+	isNew   bool // the restore has created the CA
+}
+
 const keyHint = "put the key back for this run; if it is lost, run the same command with --new-ca, after which every client needs new certificate files"
 
-// CheckCAKey fails if MakeCertificates would ask for --new-ca. It changes nothing, so it can come
+// checkCAKey fails if makeCertificates would ask for --new-ca. It changes nothing, so it can come
 // before the confirmation, and before a recovery stops the members.
-func (s *Restore) CheckCAKey(ctx context.Context) error {
-	if has, _ := s.PKI.HasKey(); has || s.CAKeyLost || s.Copy.Is || s.Cluster.PKI.External || len(s.Cluster.Siblings()) > 0 {
+func (s *authority) checkCAKey(ctx context.Context) error {
+	if has, _ := s.pki.HasKey(); has || s.keyLost || s.copy.Is || s.Cluster.PKI.External || len(s.Cluster.Siblings()) > 0 {
 		return nil
 	}
-	bundle, due, _ := s.PKI.Examine(desired.Certificates(s.Cluster))    // MakeCertificates reports an error
+	bundle, due, _ := s.pki.Examine(desired.Certificates(s.Cluster))    // makeCertificates reports an error
 	if len(due) == 0 || time.Now().After(collector.Expiry(bundle.CA)) { // a missing or expired CA is replaced
 		return nil
 	}
-	if begun, _ := s.PKI.Rotation(ctx); begun.Expired {
+	if begun, _ := s.pki.Rotation(ctx); begun.Expired {
 		return nil
 	}
 	return engine.Local(hint.Add(fmt.Errorf("create the certificate %s (%s): %w in %s", due[0].Path, due[0].Reason, pki.ErrKeyMissing, s.Cluster.PKI.Dir), keyHint))
 }
 
-// MakeCertificates creates the missing certificates and determines what is to be installed. A CA
+// makeCertificates creates the missing certificates. A CA
 // that has expired, or whose key is lost, is replaced, unless other clusters have it too.
-// As the first step that changes something, it begins by saving what an earlier restore has replaced.
-func (s *Restore) MakeCertificates(ctx context.Context) error {
-	if err := s.saveEarlier(ctx); err != nil {
-		return err
-	}
+func (s *authority) makeCertificates(ctx context.Context) error {
 	_, missing := os.Stat(filepath.Join(s.Cluster.PKI.Dir, "ca.crt"))
-	err := s.Certificates.Make(ctx)
+	err := s.certificates.Make(ctx)
 	if missing != nil && err == nil {
 		s.warnOfNewCA()
 	}
 	if !s.Cluster.PKI.External && len(s.Cluster.Siblings()) == 0 {
-		begun, _ := s.PKI.Rotation(ctx)
+		begun, _ := s.pki.Rotation(ctx)
 		noKey := errors.Is(err, pki.ErrKeyMissing)
 		switch {
-		case s.Copy.Is && (noKey || errors.Is(err, pki.ErrExpired)): // the original may use the same directory
+		case s.copy.Is && (noKey || errors.Is(err, pki.ErrExpired)): // the original may use the same directory
 			err = engine.Local(hint.Add(err, "give the copy a CA of its own: set pki.dir in its inventory to a new directory"))
-		case errors.Is(err, pki.ErrExpired), begun.Expired, noKey && s.CAKeyLost:
+		case errors.Is(err, pki.ErrExpired), begun.Expired, noKey && s.keyLost:
 			err = s.replaceCA(ctx)
 		case noKey: // it may only be kept elsewhere
 			err = engine.Local(hint.Add(err, keyHint))
 		}
 	}
-	if err != nil {
-		return err
-	}
-	if err := s.Installer.CompareAll(ctx); err != nil {
-		return err
-	}
-	return s.On(s.Hosts, func(h *engine.Host) error { return s.spare(ctx, h) })
+	return err
 }
 
-func (s *Restore) warnOfNewCA() {
-	s.NewCA = true
+func (s *authority) warnOfNewCA() {
+	s.isNew = true
 	s.Report(engine.Warning, "certificates", "", "the CA is new: every client needs new certificate files from "+ClientFilesFrom(s.Cluster))
 }
 
@@ -83,27 +86,27 @@ func ClientFilesFrom(cluster *inventory.Cluster) string {
 
 // replaceCA goes through all phases of a rotation at once, because muster certs rotate-ca needs
 // members that run. Each phase can be repeated.
-func (s *Restore) replaceCA(ctx context.Context) error {
-	if _, err := s.PKI.StartRotation(ctx, desired.Certificates(s.Cluster)); err != nil {
+func (s *authority) replaceCA(ctx context.Context) error {
+	if _, err := s.pki.StartRotation(ctx, desired.Certificates(s.Cluster)); err != nil {
 		return engine.Local(err)
 	}
-	if err := s.PKI.SwitchCA(ctx); err != nil {
+	if err := s.pki.SwitchCA(ctx); err != nil {
 		return engine.Local(err)
 	}
 	s.warnOfNewCA()
-	if err := s.Certificates.Make(ctx); err != nil {
+	if err := s.certificates.Make(ctx); err != nil {
 		return err
 	}
 	// Before the old CA goes: a host whose record names an unknown one is refused.
 	recorded := s.Only(func(h *engine.Host) bool { return h.Facts.Record != (actual.Record{}) })
-	if err := s.On(recorded, func(h *engine.Host) error { return s.Installer.Record(ctx, h) }); err != nil {
+	if err := s.On(recorded, func(h *engine.Host) error { return s.installer.Record(ctx, h) }); err != nil {
 		return err
 	}
-	if err := s.PKI.DropOldCA(ctx); err != nil {
+	if err := s.pki.DropOldCA(ctx); err != nil {
 		return engine.Local(err)
 	}
-	if _, err := s.PKI.EndRotation(ctx); err != nil {
+	if _, err := s.pki.EndRotation(ctx); err != nil {
 		return engine.Local(err)
 	}
-	return s.Certificates.Make(ctx)
+	return s.certificates.Make(ctx)
 }

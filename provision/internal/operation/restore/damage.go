@@ -20,8 +20,8 @@ type Damage struct {
 
 // DamageSince returns what has to be repaired before the last steps of a restore; nil for nothing.
 // It reads the cluster as status does, so that both name the same command.
-func DamageSince(ctx context.Context, s *converge.State, restore phase.State) *Damage {
-	seen := s.Observer.ReadCluster(ctx, converge.ReadOptions{HasFacts: true})
+func DamageSince(ctx context.Context, s *converge.Observer, restore phase.State) *Damage {
+	seen := s.ReadCluster(ctx, converge.ReadOptions{HasFacts: true})
 	if f, found := seen.Findings.Rebuild(); found {
 		serves := seen.Serves()
 		return &Damage{Finding: f, Total: !serves && f.Next.Verb == diagnosis.Restore}

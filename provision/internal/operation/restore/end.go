@@ -33,20 +33,20 @@ func End(ctx context.Context, s *converge.State) error {
 		dropPreparations(ctx, s)
 		return nil
 	}
-	r := &Restore{State: s}
-	defer shared.Tidy(ctx, s.Run, r.TidyTools)
+	r := New(s, &Snapshot{}, Request{})
+	defer shared.Tidy(ctx, s.Run, r.Switch.TidyTools)
 	var restarts kube.Outcome
 	return s.Do(ctx,
 		engine.EachHost("look", converge.ReadFacts),
-		engine.Once("resume", r.Resume),
-		engine.Once("examine", r.FindPresent),
+		engine.Once("resume", r.resumer.resume),
+		engine.Once("examine", r.replaced.findPresent),
 		dropCachesStep(r, new(kube.Service), &restarts),
 		engine.Once("save/replaced", func(ctx context.Context) error {
-			err := r.SaveReplaced(ctx)
-			r.NoteWayBack() // before the hosts forget the snapshot
+			err := r.rollback.saveReplaced(ctx)
+			r.rollback.noteReplaced() // before the hosts forget the snapshot
 			return err
 		}),
-		engine.EachHost("tidy", r.Tidy),
+		engine.EachHost("tidy", r.Switch.Tidy),
 		engine.Once("final check", func(context.Context) error {
 			for _, text := range restarts.Left {
 				s.Report(engine.Warning, kube.Step, "", text)

@@ -70,7 +70,7 @@ func OlderEtcd(server string) (string, error) {
 
 // Unpack makes a directory with the data of a member of etcd's, fit for that older
 // version of etcd, or as the snapshot has it.
-func (s *Restore) Unpack(ctx context.Context, h *engine.Host, dir, owner, member, initialCluster, older string) error {
+func (s *Builder) Unpack(ctx context.Context, h *engine.Host, dir, owner, member, initialCluster, older string) error {
 	_, peerURL, _ := strings.Cut(","+initialCluster, ","+member+"=")
 	peerURL, _, _ = strings.Cut(peerURL, ",")
 	return h.ChangeByScript(ctx, "unpacked the snapshot to "+dir, remote.Command{
@@ -79,7 +79,7 @@ func (s *Restore) Unpack(ctx context.Context, h *engine.Host, dir, owner, member
 			install.ProgramPath(h, install.ClientProgram), Placed(h), dir, owner, older,
 			"--name", member, "--initial-advertise-peer-urls", peerURL,
 			"--initial-cluster", initialCluster,
-			"--initial-cluster-token", s.Cluster.Token + "-" + s.Contents.SHA256[:12],
+			"--initial-cluster-token", s.Cluster.Token + "-" + s.snapshot.Contents.SHA256[:12],
 		},
 	})
 }
@@ -87,7 +87,7 @@ func (s *Restore) Unpack(ctx context.Context, h *engine.Host, dir, owner, member
 // etcd unpacks the snapshot with etcd's own tool. The cluster gets a token of its own, and so another ID
 // than the one that was there.
 type etcd struct {
-	*Restore
+	*Builder
 	version string
 }
 
@@ -97,7 +97,7 @@ func (s *etcd) build(ctx context.Context, h *engine.Host) error {
 		return fmt.Errorf("%s: read the version of the server: %w", h.Name, err)
 	}
 	err = s.Unpack(ctx, h, datasource.BuiltDir(h), ownerOf(h), h.Name, desired.Founding(s.Cluster).InitialCluster, older)
-	if err == nil && !scratch.FitsQuota(s.Contents.Size, serverflag.Quota(h.Server.Flags)) {
+	if err == nil && !scratch.FitsQuota(s.snapshot.Contents.Size, serverflag.Quota(h.Server.Flags)) {
 		err = h.ChangeByScript(ctx, "defragmented "+datasource.BuiltDir(h), remote.Command{
 			Label: "defragment the new database", Script: defragScript,
 			Args: []string{install.ProgramPath(h, install.ClientProgram), datasource.BuiltDir(h), ownerOf(h)},

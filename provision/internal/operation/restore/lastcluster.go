@@ -13,22 +13,22 @@ import (
 
 // findLast determines the cluster that the restore replaces. If all hosts are new, the ledger may be lost
 // or outdated, too. The continuous backup then says which cluster that was, and where it ran.
-func (s *Restore) findLast(seen *collector.Result) {
-	if s.Copy.Is {
+func (s *replaced) findLast(seen *collector.Result) {
+	if s.copy.Is {
 		return
 	}
 	for _, h := range s.Hosts {
 		if id := h.Facts.Record.ClusterID; id != "" && !seen.OwnLedger().Ended(id) {
-			s.replaced.last = id
+			s.last = id
 			return
 		}
 	}
-	span, found := lastWindow(seen.Catalog(), s.Source)
+	span, found := lastWindow(seen.Catalog(), s.snapshot.Source)
 	if !found || seen.OwnLedger().Ended(span.Cluster) || !s.owns(span, seen) {
 		return
 	}
-	s.replaced.last = span.Cluster
-	past := &s.replaced.past
+	s.last = span.Cluster
+	past := s.past
 	past.addClusters(span.Cluster)
 	for endpoint := range strings.SplitSeq(span.Endpoints, ",") {
 		at, err := url.Parse(endpoint)
@@ -66,7 +66,7 @@ func lastWindow(all catalog.Catalog, source Source) (last archive.Span, found bo
 
 // owns reports whether the cluster of the inventory has written a span. A drill under another name reads the
 // backup of its original, whose machines must stay on.
-func (s *Restore) owns(span archive.Span, seen *collector.Result) bool {
+func (s *replaced) owns(span archive.Span, seen *collector.Result) bool {
 	const withoutFlag = "etcd-cluster" // the token of a static pod that has joined
 	if span.Token == "" || span.Token == withoutFlag {
 		return len(seen.Certificates.OrZero().CAs) > 0 // such a drill has its own certificate directory

@@ -1,12 +1,14 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"time"
 
 	"muster/kvserver/report"
+	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
@@ -15,6 +17,18 @@ import (
 	"muster/provision/internal/step/datasource"
 	"muster/provision/snapshot"
 )
+
+// confirmation shows the operator what a restore takes away.
+type confirmation struct {
+	*engine.Run
+	copy     *converge.Copy
+	risks    *converge.Risks
+	snapshot *Snapshot
+	plan     *restorePlan
+	evidence *evidence
+	replaced *replaced
+	rollback *rollback
+}
 
 // Loss is what a restore takes away.
 type Loss struct {
@@ -65,19 +79,20 @@ type Aside struct {
 	Dir  string `json:"dir"`
 }
 
-// Confirm shows what will be lost, and goes on only if that is accepted. Where
+// confirm shows what will be lost, and goes on only if that is accepted. Where
 // there is no data, only a source with more writes needs that.
-func (s *Restore) Confirm(ask func(Loss) (bool, error)) func(context.Context) error {
+func (s *confirmation) confirm(ask func(Loss) (bool, error)) func(context.Context) error {
 	return func(ctx context.Context) error {
-		loss := Loss{Cluster: s.Cluster.Name, Snapshot: s.Saved, Origin: s.Origin, Begins: s.begins(), Source: s.Source, Current: s.replaced.now}
-		loss.Drill = s.Copy.Is && !s.isOfOtherName() && !s.Copy.OwnsBackup() && !slices.ContainsFunc(s.Hosts, hasDataOfOriginal)
+		loss := Loss{Cluster: s.Cluster.Name, Snapshot: s.snapshot.Saved, Origin: s.snapshot.Origin, Begins: s.plan.begins(),
+			Source: s.snapshot.Source, Current: s.replaced.now}
+		loss.Drill = s.copy.Is && !s.plan.isOfOtherName() && !s.copy.OwnsBackup() && !slices.ContainsFunc(s.Hosts, hasDataOfOriginal)
 		s.compare(ctx, &loss)
-		if s.earlier.Is(phase.Restore, phase.Disrupted) {
+		if s.plan.earlier.Is(phase.Restore, phase.Disrupted) {
 			s.Report(engine.Warning, "confirm", "", "the hosts have changed since an interrupted restore, so this run creates another cluster; "+
 				"if the first one has served, WRITES THAT ONLY THE LOST MEMBERS HAD ARE LOST")
 		}
 		for _, h := range s.Hosts {
-			if h.Facts.Data == actual.DataFilled && s.getsData(h) {
+			if h.Facts.Data == actual.DataFilled && s.plan.getsData(h) {
 				loss.Aside = append(loss.Aside, Aside{h.Name, h.Want.Member.DataDir})
 			}
 		}
@@ -95,57 +110,45 @@ func (s *Restore) Confirm(ask func(Loss) (bool, error)) func(context.Context) er
 		if !ok {
 			return engine.ErrDeclined
 		}
-		return s.Risks.Permit(ctx)
+		return s.risks.Permit(ctx)
 	}
 }
 
 // announce shows all harms of a new restore. The operator has agreed to those of a recovery and of an interrupted restore.
-func (s *Restore) announce(ctx context.Context, replacesData bool) error {
-	if !s.plan().LosesWrites {
-		return s.Risks.Preview()
+func (s *confirmation) announce(ctx context.Context, replacesData bool) error {
+	if !s.plan.course().LosesWrites {
+		return s.risks.Preview()
 	}
-	if err := s.foreseeNewer(ctx); err != nil {
+	if err := s.evidence.foreseeNewer(ctx); err != nil {
 		return err
 	}
 	if !replacesData {
-		return s.Risks.Announce()
+		return s.risks.Announce()
 	}
-	mayFail, unsaved := s.judgeWayBack(ctx)
-	if err := s.Risks.Foresee(unsaved); err != nil {
+	mayFail, unsaved := s.rollback.judgeWayBack(ctx)
+	if err := s.risks.Foresee(unsaved); err != nil {
 		return err
 	}
 	if mayFail {
-		return s.Risks.Announce(diagnosis.OnlyCopy)
+		return s.risks.Announce(diagnosis.OnlyCopy)
 	}
-	return s.Risks.Announce()
+	return s.risks.Announce()
 }
 
-// foreseeNewer notes the sources that have, or may have, writes which the snapshot lacks. A copy takes nothing from them.
-func (s *Restore) foreseeNewer(ctx context.Context) error {
-	if s.Copy.Is {
-		return nil
-	}
-	seen := s.evidence(ctx)
-	back := diagnosis.Operation{Action: diagnosis.GoBack, Snapshot: diagnosis.Restored{At: s.position(seen)}}
-	return s.Risks.Foresee(diagnosis.Allow(back, seen.Evidence))
-}
-
-// permitLoss is Confirm for hosts without data. A refusal must have the loss, too, so the warning comes first.
-func (s *Restore) permitLoss(ctx context.Context) error {
-	if s.plan().LosesWrites && !s.Copy.Is {
-		seen := s.evidence(ctx)
-		if seen.OwnLedger().Deleted.IsZero() || seen.OwnLedger().Revision > s.Saved.Revision { // else it is the rollback of a reset
+// permitLoss is confirm for hosts without data. A refusal must have the loss, too, so the warning comes first.
+func (s *confirmation) permitLoss(ctx context.Context) error {
+	if s.plan.course().LosesWrites && !s.copy.Is {
+		seen := s.evidence.read(ctx)
+		if seen.OwnLedger().Deleted.IsZero() || seen.OwnLedger().Revision > s.snapshot.Saved.Revision {
+			// else it is the rollback of a reset
 			s.Report(engine.Warning, "confirm", "",
-				fmt.Sprintf("the snapshot ends at revision %d: ALL WRITES SINCE THEN ARE LOST", s.Saved.Revision))
+				fmt.Sprintf("the snapshot ends at revision %d: ALL WRITES SINCE THEN ARE LOST", s.snapshot.Saved.Revision))
 		}
 	}
-	return s.Risks.Permit(ctx)
+	return s.risks.Permit(ctx)
 }
 
-// Begins reports whether this run creates a cluster, and does not go on with that of an interrupted one.
-func (s *Restore) Begins() bool { return !s.plan().Inherits }
-
-func (s *Restore) pause() time.Duration {
+func (s *confirmation) pause() time.Duration {
 	return datasource.SwitchTime(s.Hosts[0].Unit().IsPod())
 }
 
@@ -158,4 +161,33 @@ func mostAdvanced(seen *collector.Result) (most *Current) {
 		}
 	}
 	return most
+}
+
+// compare adds the sources with writes that the snapshot lacks, and warns of those that were not read.
+func (s *confirmation) compare(ctx context.Context, loss *Loss) {
+	if !s.plan.course().LosesWrites {
+		return
+	}
+	seen := s.evidence.read(ctx)
+	at := s.snapshot.position(seen)
+	decision := diagnosis.Rebuild(seen.Evidence, diagnosis.Request{Snapshot: &at})
+	for _, gap := range decision.Unknowns {
+		s.Report(engine.Warning, "confirm", "", gap)
+	}
+	for _, other := range decision.Losses {
+		switch {
+		case !slices.ContainsFunc(decision.Best, func(best diagnosis.Source) bool { return best.Name == other.Name }):
+		case other.Serves:
+			loss.Further = append(loss.Further, other.Loss())
+			if now := loss.Current; now != nil && now.ClusterID == other.Holds.Cluster && loss.Extent() != "" {
+				loss.OfCurrent = other.Loss()
+			}
+		case other.Kind == diagnosis.MemberData && loss.Newer == nil:
+			loss.Instead = decision.Command(other).String()
+			loss.Newer = &Newer{Host: other.Name, Revision: other.Holds.Revision, Outvoted: s.replaced.live || len(decision.Best) > 1}
+		default:
+			loss.Instead = cmp.Or(loss.Instead, decision.Command(other).String())
+			loss.Further = append(loss.Further, other.Loss()+": "+decision.Command(other).String()+" keeps them")
+		}
+	}
 }

@@ -52,14 +52,14 @@ func (p *Past) addMember(m Member) {
 
 // Learn adds what the workstation, the records of the hosts, copies of the data and running
 // members tell.
-func (p *Past) Learn(ctx context.Context, s *converge.State, found []datasource.Copy) {
-	if s.Observer.Readings == nil {
+func (p *Past) Learn(ctx context.Context, s *converge.Observer, copyOf *converge.Copy, found []datasource.Copy) {
+	if s.Readings == nil {
 		tools := &datasource.Reader{Unlocked: true}
 		defer tools.TidyAll(ctx, s.Run)
-		s.Observer.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, Tools: tools})
+		s.ReadCluster(ctx, converge.ReadOptions{HasFacts: true, Tools: tools})
 	}
-	known := s.Observer.Readings.Ledger.OrZero()
-	if s.Copy.Is && !workstation.IsSeparate(s.Cluster) { // it describes the original
+	known := s.Readings.Ledger.OrZero()
+	if copyOf.Is && !workstation.IsSeparate(s.Cluster) { // it describes the original
 		known = workstation.Ledger{}
 	}
 	p.addClusters(known.Replaced...)
@@ -74,7 +74,7 @@ func (p *Past) Learn(ctx context.Context, s *converge.State, found []datasource.
 		p.addClusters(c.Cluster)
 		p.saw(max(c.Revision, c.Reached))
 	}
-	for _, h := range s.Observer.Readings.Hosts {
+	for _, h := range s.Readings.Hosts {
 		p.addClusters(h.Contents.OrZero().ClusterID)
 		p.saw(max(h.Member.OrZero().View.Revision, h.History.OrZero().Revision))
 		for _, m := range h.Contents.OrZero().Members {
@@ -88,13 +88,13 @@ func (p *Past) Learn(ctx context.Context, s *converge.State, found []datasource.
 		p.addMember(m)
 	}
 	if len(p.Members) == 0 {
-		p.readUnits(s)
+		p.readUnits(s.Run)
 	}
 }
 
 // readUnits takes the members from the units of the hosts. A unit has only the peer URLs of the
 // others, so their client port is taken to be the same as its own.
-func (p *Past) readUnits(s *converge.State) {
+func (p *Past) readUnits(s *engine.Run) {
 	for _, h := range s.Hosts {
 		b, ok := planning.BootstrapOf(h.Facts.Files[h.Unit().Path].Text)
 		own, err := url.Parse(h.Serving.ClientURL)
@@ -144,21 +144,21 @@ func (p *Past) Moves(hosts []*engine.Host) (moves Moves) {
 	return moves
 }
 
-// Remember notes in the ledger what the restore replaces, before the hosts forget it.
-func (s *Restore) Remember(context.Context) error {
-	if s.plan().Inherits {
+// remember notes in the ledger what the restore replaces, before the hosts forget it.
+func (s *replaced) remember(context.Context) error {
+	if s.plan.course().Inherits {
 		return nil
 	}
-	s.replaces = strings.Join(s.replaced.past.Clusters, ",")
-	s.Ledger.Update(func(e *workstation.Ledger) {
+	s.plan.replaces = strings.Join(s.past.Clusters, ",")
+	s.ledger.Update(func(e *workstation.Ledger) {
 		// The ledger takes its own cluster for replaced only when it has seen the next one serve. Any other
 		// cluster would count as replaced at once, also after the restore is given up.
-		if last := s.replaced.last; last != "" && last != e.ClusterID && !e.Ended(last) {
+		if last := s.last; last != "" && last != e.ClusterID && !e.Ended(last) {
 			e.Saw(last, 0, time.Now())
-			e.SetMembers(slices.DeleteFunc(slices.Clone(s.replaced.past.Members), func(m Member) bool { return m.ClusterID != last }))
+			e.SetMembers(slices.DeleteFunc(slices.Clone(s.past.Members), func(m Member) bool { return m.ClusterID != last }))
 		}
-		e.Replace(s.replaced.past.Clusters, s.replaced.moves.LeftBehind)
-		e.Revision = max(e.Revision, s.replaced.past.Revision, s.Contents.Revision)
+		e.Replace(s.past.Clusters, s.moves.LeftBehind)
+		e.Revision = max(e.Revision, s.past.Revision, s.snapshot.Contents.Revision)
 	})
 	return nil
 }

@@ -12,18 +12,18 @@ import (
 )
 
 // Preload has the hosts load a snapshot of a cluster that still takes writes. Advance completes the stores.
-func (s *Restore) Preload(ctx context.Context) error {
-	if err := s.Distribute(ctx); err != nil {
+func (s *Builder) Preload(ctx context.Context) error {
+	if err := s.transfer.Distribute(ctx); err != nil {
 		return err
 	}
-	s.supply.preloaded = make([]*datasource.Build, len(s.Hosts))
+	s.preloaded = make([]*datasource.Build, len(s.Hosts))
 	err := s.On(s.Hosts, func(h *engine.Host) error {
-		if err := s.Upload(ctx, h); err != nil {
+		if err := s.transfer.Upload(ctx, h); err != nil {
 			return err
 		}
 		return h.Change(ctx, "loaded the snapshot into "+datasource.BuiltDir(h), func(ctx context.Context) error {
-			build := s.tools().StartBuild(ctx, s.Observer.Sources(), placedOn(h), "--await-sequel")
-			s.supply.preloaded[slices.Index(s.Hosts, h)] = build
+			build := s.tools.StartBuild(ctx, s.observer.Sources(), placedOn(h), "--await-sequel")
+			s.preloaded[slices.Index(s.Hosts, h)] = build
 			return withBuildHint(build.Loaded())
 		})
 	})
@@ -34,8 +34,8 @@ func (s *Restore) Preload(ctx context.Context) error {
 	return err
 }
 
-func (s *Restore) endPreload() {
-	for _, build := range s.supply.preloaded {
+func (s *Builder) endPreload() {
+	for _, build := range s.preloaded {
 		if build != nil {
 			_, _ = build.Finish(nil) // without a sequel it removes its store
 		}
@@ -44,12 +44,13 @@ func (s *Restore) endPreload() {
 
 // Advance replaces the snapshot of Preload by a later one at HOST:PATH, and gives the hosts only the changes
 // between the two. If the cluster has compacted those, Distribute and Build are left to do all the work.
-func (s *Restore) Advance(ctx context.Context, file string, contents snapshot.Contents) error {
+func (s *Builder) Advance(ctx context.Context, file string, contents snapshot.Contents) error {
 	defer s.endPreload()
-	loaded := s.Saved.Revision
-	s.File, s.Saved, s.Contents, s.supply.held = "", contents, contents, datasource.ParseHeld(s.Observer.Sources(), file)
-	s.follow(s.decide(strategy.Sound))
-	if err := s.placeHeld(ctx); err != nil {
+	loaded := s.snapshot.Saved.Revision
+	s.snapshot.File, s.snapshot.Saved, s.snapshot.Contents = "", contents, contents
+	s.snapshot.held = datasource.ParseHeld(s.observer.Sources(), file)
+	s.plan.follow(s.plan.decide(strategy.Sound))
+	if err := s.transfer.placeHeld(ctx); err != nil {
 		return err
 	}
 	if err := s.sendSequel(ctx, loaded); err != nil && ctx.Err() == nil {
@@ -58,12 +59,12 @@ func (s *Restore) Advance(ctx context.Context, file string, contents snapshot.Co
 	return ctx.Err()
 }
 
-func (s *Restore) sendSequel(ctx context.Context, after int64) error {
-	sequel, err := s.scratchFile(0)
+func (s *Builder) sendSequel(ctx context.Context, after int64) error {
+	sequel, err := s.snapshot.scratchFile(0)
 	if err != nil {
 		return err
 	}
-	if err := s.tools().FetchSequel(ctx, s.Observer.Sources(), s.supply.held, after, sequel); err != nil {
+	if err := s.tools.FetchSequel(ctx, s.observer.Sources(), s.snapshot.held, after, sequel); err != nil {
 		return err
 	}
 	return s.On(s.Hosts, func(h *engine.Host) error {
@@ -72,7 +73,7 @@ func (s *Restore) sendSequel(ctx context.Context, after int64) error {
 			return err
 		}
 		defer content.Close()
-		*s.builtOn(h), err = s.supply.preloaded[slices.Index(s.Hosts, h)].Finish(content)
+		*s.transfer.builtOn(h), err = s.preloaded[slices.Index(s.Hosts, h)].Finish(content)
 		return err
 	})
 }

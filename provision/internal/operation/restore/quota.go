@@ -15,18 +15,18 @@ import (
 )
 
 // inUse returns the bytes that the restored cluster counts for its quota.
-func (s *Restore) inUse(ctx context.Context, ofEtcd bool) (int64, error) {
+func (s *validation) inUse(ctx context.Context, ofEtcd bool) (int64, error) {
 	var compacted int64
-	if s.begins() > s.Saved.Revision {
-		compacted = s.begins()
+	if s.plan.begins() > s.snapshot.Saved.Revision {
+		compacted = s.plan.begins()
 	}
 	switch {
-	case s.File == "": // only musterd is restored from a file on a host
-		return s.tools().InUse(ctx, s.Observer.Sources(), s.supply.held, compacted)
+	case s.snapshot.File == "": // only musterd is restored from a file on a host
+		return s.tools.InUse(ctx, s.observer.Sources(), s.snapshot.held, compacted)
 	case ofEtcd:
-		return defragmentedSize(s.File)
+		return defragmentedSize(s.snapshot.File)
 	}
-	return MusterdSize(s.File, compacted)
+	return MusterdSize(s.snapshot.File, compacted)
 }
 
 // viewChecked reads a snapshot that snapshot.Check has accepted.

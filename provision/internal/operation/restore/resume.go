@@ -19,8 +19,21 @@ import (
 	"muster/provision/internal/host/planning"
 	"muster/provision/internal/operation/restore/strategy"
 	"muster/provision/internal/step/datasource"
+	"muster/provision/internal/step/membership"
 	"muster/provision/snapshot"
 )
+
+// resumer continues an interrupted restore.
+type resumer struct {
+	*engine.Run
+	desired   *converge.Desired
+	observer  *converge.Observer
+	snapshot  *Snapshot
+	plan      *restorePlan
+	loader    *Loader
+	rollback  *rollback
+	authority *authority
+}
 
 // Interrupted is a restore that has begun to change the hosts and has not ended.
 type Interrupted struct {
@@ -35,7 +48,9 @@ type Interrupted struct {
 
 // FindInterrupted returns the restore that hosts with known facts are in, if wanted accepts its
 // request; otherwise nil. If the workstation has lost the snapshot, that of a host is used.
-func FindInterrupted(ctx context.Context, s *converge.State, wanted func(request string) bool) (*Interrupted, error) {
+func FindInterrupted(
+	ctx context.Context, s *converge.Observer, members *membership.Cluster, wanted func(request string) bool,
+) (*Interrupted, error) {
 	state := collector.TargetOf(s.Run).Phase()
 	begun := state.Record
 	if state.Operation != phase.Restore || !wanted(begun.Request) {
@@ -46,7 +61,7 @@ func FindInterrupted(ctx context.Context, s *converge.State, wanted func(request
 			return nil, nil // a later backup may have the writes of the restored cluster
 		}
 	}
-	found, err := findSnapshot(ctx, s, begun)
+	found, err := findSnapshot(ctx, members, begun)
 	switch {
 	case err != nil && state.Phase == phase.Switched:
 		return &Interrupted{Begun: begun.Begun, Request: begun.Request, Bump: begun.Bump}, ctx.Err()
@@ -56,9 +71,9 @@ func FindInterrupted(ctx context.Context, s *converge.State, wanted func(request
 	return found, err
 }
 
-func findSnapshot(ctx context.Context, s *converge.State, begun actual.Restoring) (*Interrupted, error) {
+func findSnapshot(ctx context.Context, s *membership.Cluster, begun actual.Restoring) (*Interrupted, error) {
 	found := &Interrupted{Begun: begun.Begun, Request: begun.Request}
-	for _, file := range []string{begun.File, filepath.Join(s.Members.BackupDir("recover"), begun.Saved+".db")} {
+	for _, file := range []string{begun.File, filepath.Join(s.BackupDir("recover"), begun.Saved+".db")} {
 		if c, err := snapshot.Check(ctx, file); err == nil && c.SHA256 == begun.Saved {
 			found.File, found.Bump = file, begun.Bump
 			return found, nil
@@ -73,7 +88,7 @@ func findSnapshot(ctx context.Context, s *converge.State, begun actual.Restoring
 			continue
 		}
 		for _, from := range []string{Placed(h), path.Join(stagedDir(h), "snapshot.db")} {
-			file, c, err := datasource.FetchSnapshot(ctx, h, from, s.Members.BackupDir("resumed"))
+			file, c, err := datasource.FetchSnapshot(ctx, h, from, s.BackupDir("resumed"))
 			if err == nil && c.SHA256 == begun.Snapshot {
 				found.File = file
 				return found, nil
@@ -86,25 +101,25 @@ func findSnapshot(ctx context.Context, s *converge.State, begun actual.Restoring
 		fmt.Sprintf("run muster restore with the same file (SHA-256 %.16s...), or name another snapshot or time", begun.Saved)))
 }
 
-// Resume takes over what an interrupted restore from the same snapshot has decided. After the point of no
+// resume takes over what an interrupted restore from the same snapshot has decided. After the point of no
 // return of that restore, this one builds no member.
-func (s *Restore) Resume(ctx context.Context) error {
-	s.earlier = collector.TargetOf(s.Run).Phase()
-	name := "the restore that started at " + s.earlier.Record.Begun.Local().Format(time.DateTime)
-	c := s.decide(strategy.Sound)
+func (s *resumer) resume(ctx context.Context) error {
+	s.plan.earlier = collector.TargetOf(s.Run).Phase()
+	name := "the restore that started at " + s.plan.earlier.Record.Begun.Local().Format(time.DateTime)
+	c := s.plan.decide(strategy.Sound)
 	var damage *Damage
 	switch c.Kind {
 	case strategy.Settle:
-		if err := s.Raise(ctx, c.Bump); err != nil {
+		if err := s.loader.raise(ctx, c.Bump); err != nil {
 			return engine.Local(err)
 		}
-		c = s.decide(strategy.Sound)
+		c = s.plan.decide(strategy.Sound)
 	case strategy.Finish:
-		if damage = DamageSince(ctx, s.State, s.earlier); damage != nil {
-			c = s.decide(damage.Extent())
+		if damage = DamageSince(ctx, s.observer, s.plan.earlier); damage != nil {
+			c = s.plan.decide(damage.Extent())
 		}
 	}
-	switch s.follow(c); c.Kind {
+	switch s.plan.follow(c); c.Kind {
 	case strategy.NoSnapshot:
 		return engine.Local(hint.Add(errors.New("there is no snapshot, and no restore is left to finish"), "run muster status"))
 	case strategy.Repair:
@@ -122,45 +137,29 @@ func (s *Restore) Resume(ctx context.Context) error {
 	if !c.ChecksUsers {
 		return nil
 	}
-	return s.noteUsers()
+	return s.loader.noteUsers()
 }
 
 // takeOver continues with what the record of the interrupted run says.
-func (s *Restore) takeOver() {
-	begun := s.earlier.Record
-	s.Before, s.NewCA, s.replaces = begun.Before, begun.NewCA, begun.Replaces
-	s.Margin, s.Contents.SHA256 = nil, begun.Snapshot
+func (s *resumer) takeOver() {
+	begun := s.plan.earlier.Record
+	s.rollback.before, s.authority.isNew, s.plan.replaces = begun.Before, begun.NewCA, begun.Replaces
+	s.snapshot.margin, s.snapshot.Contents.SHA256 = nil, begun.Snapshot
 	for _, h := range s.Hosts {
 		if record := h.Facts.Record; record.Snapshot == begun.Snapshot && record.Began > 0 {
-			s.Contents.Revision = record.Began
+			s.snapshot.Contents.Revision = record.Began
 		}
 	}
-	s.Saved.Revision = cmp.Or(s.Saved.Revision, s.Contents.Revision-begun.Bump)
+	s.snapshot.Saved.Revision = cmp.Or(s.snapshot.Saved.Revision, s.snapshot.Contents.Revision-begun.Bump)
 }
 
 // keepBootstraps leaves the units as they are: a member may have joined since the switch.
-func (s *Restore) keepBootstraps() error {
+func (s *resumer) keepBootstraps() error {
 	bootstraps := map[string]desired.Bootstrap{}
 	for _, h := range s.Hosts {
 		if own, known := planning.BootstrapOf(h.Facts.Files[h.Unit().Path].Text); known {
 			bootstraps[h.Name] = own
 		}
 	}
-	return s.Desired.SetBootstraps(bootstraps)
-}
-
-// restoring returns what a host is to remember of this restore.
-func (s *Restore) restoring() actual.Restoring {
-	state := s.plan().Record
-	if state.ID = s.id; s.plan().Inherits {
-		state.Before = s.Before
-		return state
-	}
-	state.Snapshot, state.Saved, state.Bump = s.Contents.SHA256, s.Saved.SHA256, s.Contents.Revision-s.Saved.Revision
-	state.Begun, state.Members = time.Now().UTC().Truncate(time.Millisecond), desired.Founding(s.Cluster).InitialCluster
-	state.File, state.Request, state.Replaces = s.Source.File, s.Source.Request, s.replaces
-	state.Served = s.replaced.live || (s.earlier.IsUnserved() && s.earlier.Record.Served)
-	state.ChangesServer = s.ChangesServer
-	state.Before, state.NewCA, state.Unsaved = s.Before, s.NewCA, s.replaced.later
-	return state
+	return s.desired.SetBootstraps(bootstraps)
 }

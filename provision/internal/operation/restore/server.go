@@ -11,8 +11,6 @@ import (
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/hostdata"
 	"muster/provision/internal/step/datasource"
-	"muster/provision/internal/step/install"
-	"muster/provision/internal/step/switchover"
 	"muster/provision/remote"
 )
 
@@ -25,11 +23,11 @@ type server interface {
 }
 
 // serverOf asks the program that the host gets.
-func (s *Restore) serverOf(ctx context.Context, h *engine.Host) (server, error) {
-	if s.plan().Builds {
+func (s *Builder) serverOf(ctx context.Context, h *engine.Host) (server, error) {
+	if s.plan.course().Builds {
 		return buildingMusterd{s}, nil
 	}
-	if known, found := s.supply.servers.Load(h); found {
+	if known, found := s.servers.Load(h); found {
 		return known.(server), nil //nolint:forcetypeassert // only this function stores
 	}
 	version, err := converge.EtcdVersion(ctx, h)
@@ -38,25 +36,25 @@ func (s *Restore) serverOf(ctx context.Context, h *engine.Host) (server, error) 
 	}
 	var found server = loadingMusterd{s}
 	if version != "" {
-		found = &etcd{Restore: s, version: version}
+		found = &etcd{Builder: s, version: version}
 	}
-	s.supply.servers.Store(h, found)
+	s.servers.Store(h, found)
 	return found, nil
 }
 
 // buildingMusterd builds its store from the unchanged snapshot.
-type buildingMusterd struct{ *Restore }
+type buildingMusterd struct{ *Builder }
 
 func (s buildingMusterd) build(ctx context.Context, h *engine.Host) error {
 	var flags []string
-	if !s.plan().Sealed {
+	if !s.plan.course().Sealed {
 		flags = []string{"--disarm", "--admit=" + pki.HealthcheckUser}
 	}
-	if s.Contents.Revision != s.Saved.Revision {
-		flags = append(flags, fmt.Sprint("--revision=", s.Contents.Revision))
+	if s.snapshot.Contents.Revision != s.snapshot.Saved.Revision {
+		flags = append(flags, fmt.Sprint("--revision=", s.snapshot.Contents.Revision))
 	}
 	return h.Change(ctx, "built the new database in "+datasource.BuiltDir(h), func(ctx context.Context) (err error) {
-		*s.builtOn(h), err = s.tools().StartBuild(ctx, s.Observer.Sources(), placedOn(h), flags...).Finish(nil)
+		*s.transfer.builtOn(h), err = s.tools.StartBuild(ctx, s.observer.Sources(), placedOn(h), flags...).Finish(nil)
 		return err
 	})
 }
@@ -72,7 +70,7 @@ func (s buildingMusterd) switchOver(ctx context.Context, h *engine.Host, retire 
 }
 
 // loadingMusterd builds nothing: it loads the snapshot at its start. It is for a musterd in server.binary.
-type loadingMusterd struct{ *Restore }
+type loadingMusterd struct{ *Builder }
 
 func (loadingMusterd) build(context.Context, *engine.Host) error { return nil }
 
@@ -87,16 +85,16 @@ func (s loadingMusterd) switchOver(ctx context.Context, h *engine.Host, retire f
 }
 
 // tellUnit keeps a unit from starting a new member without the source.
-func (s *Restore) tellUnit(ctx context.Context, h *engine.Host, source string) error {
+func (s *Builder) tellUnit(ctx context.Context, h *engine.Host, source string) error {
 	if h.Unit().IsPod() {
 		return nil
 	}
 	lines := "ETCD_RESTORE_SNAPSHOT=" + source + "\n"
-	if s.id != "" {
-		lines += "ETCD_RESTORE_ID=" + s.id + "\n"
+	if s.plan.id != "" {
+		lines += "ETCD_RESTORE_ID=" + s.plan.id + "\n"
 	}
-	if s.replaces != "" {
-		lines += "ETCD_RESTORE_REPLACES=" + s.replaces + "\n"
+	if s.plan.replaces != "" {
+		lines += "ETCD_RESTORE_REPLACES=" + s.plan.replaces + "\n"
 	}
 	return h.Remote.WriteFile(ctx, remote.File{Path: h.Want.Paths.Environment, Mode: 0o644, Owner: "root", Group: "root"}, []byte(lines))
 }
@@ -111,34 +109,9 @@ func ownerOf(h *engine.Host) string {
 	return cmp.Or(h.Want.Account.User, "root") + ":" + cmp.Or(h.Want.Account.Group, "root")
 }
 
-func (s *Restore) stage(ctx context.Context, h *engine.Host, what, source string) error {
+func (s *Builder) stage(ctx context.Context, h *engine.Host, what, source string) error {
 	return h.ChangeByScript(ctx, "moved "+what+" to "+stagedDir(h), remote.Command{
 		Label: "move " + what + " to the data directory", Script: stageScript,
-		Args: []string{h.Want.Member.DataDir, source, s.id, s.replaces, ownerOf(h)},
+		Args: []string{h.Want.Member.DataDir, source, s.plan.id, s.plan.replaces, ownerOf(h)},
 	})
-}
-
-// spare keeps the installation from touching the programs and the unit of a member before the switch. It
-// comes before the programs are uploaded.
-func (s *Restore) spare(ctx context.Context, h *engine.Host) error {
-	if !h.Facts.Unit.Loaded || !s.getsData(h) {
-		return nil
-	}
-	switchover.Divert(h)
-	s.supply.spared.Store(h, true)
-	return switchover.Keep(ctx, h, s.earlier.HasSwitched(h.Facts))
-}
-
-// switchPrograms makes the changes that spare has put off. A new machine gets its unit after its data.
-func (s *Restore) switchPrograms(ctx context.Context, h *engine.Host) error {
-	if _, spared := s.supply.spared.Load(h); !spared {
-		return nil
-	}
-	if server := install.ProgramPath(h, install.ServerProgram); server != switchover.Installed(server) {
-		s.tools().ProgramsReplaced(h)
-	}
-	if err := switchover.Switch(ctx, h); err != nil {
-		return err
-	}
-	return install.Unit(ctx, h)
 }

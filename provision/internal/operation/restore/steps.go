@@ -5,11 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 
 	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
@@ -20,7 +16,6 @@ import (
 	"muster/provision/internal/step/install"
 	"muster/provision/internal/step/kube"
 	"muster/provision/internal/step/switchover"
-	"muster/provision/inventory"
 	"muster/provision/snapshot"
 )
 
@@ -33,90 +28,93 @@ func Steps(s *Restore, how Options, guards shared.Guards, conclude Conclusion) [
 		engine.EachHost("facts", converge.ReadFactsAndTimeDisk),
 		engine.Once("resume", func(ctx context.Context) error {
 			if how.File == "" {
-				return s.Resume(ctx)
+				return s.resumer.resume(ctx)
 			}
-			if err := s.Open(ctx, how.Identity); err != nil {
+			if err := s.Loader.Open(ctx, how.Identity); err != nil {
 				return err
 			}
 			if how.AboveKnown {
-				s.Margin = &how.BumpRevision
-			} else if err := s.Raise(ctx, how.BumpRevision); err != nil {
+				s.Snapshot.margin = &how.BumpRevision
+			} else if err := s.Loader.raise(ctx, how.BumpRevision); err != nil {
 				return engine.Local(err)
 			}
-			return s.Resume(ctx)
+			return s.resumer.resume(ctx)
 		}),
 		engine.Once("preflight", func(ctx context.Context) error {
-			if err := s.Preflight(ctx); err != nil || s.Recovers { // recover has checked the releases before it stopped the members
+			// recover has checked the releases before it stopped the members.
+			if err := s.validation.preflight(ctx); err != nil || s.plan.recovers {
 				return err
 			}
-			_, err := shared.CheckReleases(ctx, s.State, guards)
+			_, err := shared.CheckReleases(ctx, s.state, guards)
 			return err
 		}),
-		engine.Once("examine", s.FindPresent),
-		engine.Once("preflight", func(ctx context.Context) error { return cmp.Or(s.CheckLocation(ctx), s.CheckCAKey(ctx)) }),
+		engine.Once("examine", s.replaced.findPresent),
+		engine.Once("preflight", func(ctx context.Context) error {
+			return cmp.Or(s.validation.checkLocation(ctx), s.authority.checkCAKey(ctx))
+		}),
 		engine.Once("encryption keys", func(ctx context.Context) error {
-			if s.Readable() == "" {
+			if s.Snapshot.readable() == "" {
 				return nil
 			}
-			restarts.Left = s.Kubernetes.ControlPlane().MissingKeys(ctx, s.Readable())
+			restarts.Left = s.state.Kubernetes.ControlPlane().MissingKeys(ctx, s.Snapshot.readable())
 			for _, text := range restarts.Left {
 				s.Report(engine.Warning, "encryption keys", "", text)
 			}
 			return ctx.Err()
 		}),
 		engine.Once("permit", func(ctx context.Context) error {
-			if s.Recovers || !s.Begins() { // the operator has agreed before the members stopped
+			if s.plan.recovers || !s.plan.createsCluster() { // the operator has agreed before the members stopped
 				return nil
 			}
-			return cmp.Or(shared.ForeseeOtherServer(ctx, s.State), shared.ForeseeRetention(ctx, s.State, guards))
+			return cmp.Or(shared.ForeseeOtherServer(ctx, s.state), shared.ForeseeRetention(ctx, s.state, guards))
 		}),
-		engine.Once("confirm", s.Confirm(how.Confirm)),
-		engine.Once("certificates", shared.Noting(s.State, &kubernetes, s.MakeCertificates)),
-		shared.InstallSteps(s.State,
-			engine.Once("save", s.SaveUnserved),
-			engine.Once("revision", s.RaiseAboveKnown),
-			engine.Once("distribute", s.Distribute),
-			engine.EachHost("snapshot", s.Upload),
-			engine.Once("build", s.Build),
+		engine.Once("confirm", s.confirmation.confirm(how.Confirm)),
+		engine.Once("certificates", shared.Noting(s.state, &kubernetes, s.prepare)),
+		shared.InstallSteps(s.state,
+			engine.Once("save", s.rollback.saveUnserved),
+			engine.Once("revision", s.Loader.raiseAboveKnown),
+			engine.Once("distribute", s.Transfer.Distribute),
+			engine.EachHost("snapshot", s.Transfer.Upload),
+			engine.Once("build", s.Builder.Build),
 		),
 		engine.EachHost("unit", switchover.TryUnit),
-		engine.Once("identify", s.Identify),
-		engine.Once("save", s.SavePresent),
-		engine.Once("remember", s.Remember),
-		engine.Once("stop", s.Stop),
-		engine.EachHost("put aside", s.PutAside),
+		engine.Once("identify", s.plan.identify),
+		engine.Once("save", s.rollback.savePresent),
+		engine.Once("remember", s.replaced.remember),
+		engine.Once("stop", s.Switch.stop),
+		engine.EachHost("put aside", s.Switch.PutAside),
 		engine.EachHost("data directory", install.DataDirectory),
 		engine.EachHost("unit", install.Unit),
-		engine.Once("start", s.Roller.StartStopped),
-		engine.Once("restart if due", s.Roller.Roll),
-		engine.Once("ready", s.AwaitService),
-		engine.Once("verify", s.Verifier.Verify),
-		engine.Once("compare", s.CompareKeys),
+		engine.Once("start", s.state.Roller.StartStopped),
+		engine.Once("restart if due", s.state.Roller.Roll),
+		engine.Once("ready", s.downtime.awaitService),
+		engine.Once("verify", s.state.Verifier.Verify),
+		engine.Once("compare", s.validation.compareKeys),
 		engine.EachHost("backups", install.Backup),
 		engine.EachHost("tidy images", install.TidyImages),
-		engine.Once("deliver", deliverIfPossible(s.State)),
+		engine.Once("deliver", deliverIfPossible(s.state)),
 		dropCachesStep(s, &kubernetes, &restarts),
-		engine.Once("save/replaced", s.SaveReplaced),
-		shared.BackupStep(s.State),
+		engine.Once("save/replaced", s.rollback.saveReplaced),
+		shared.BackupStep(s.state),
 		// The upload can take long. Until tidy the records have the snapshot, so the run after an interruption still names it.
 		engine.Once("save/copy", func(ctx context.Context) error {
-			if s.Before != "" {
-				s.Members.CopyToHost(ctx, s.Before)
+			if s.rollback.before != "" {
+				s.state.Members.CopyToHost(ctx, s.rollback.before)
 			}
-			s.LogWayBack()
+			s.rollback.logWayBack()
 			return ctx.Err()
 		}),
-		engine.EachHost("tidy", s.Tidy),
-		engine.Call(func(ctx context.Context) { s.Ledger.RememberVerified(ctx) }),
-		engine.Call(func(ctx context.Context) { encryptWorkingCopy(ctx, s.State, how.File) }),
+		engine.EachHost("tidy", s.Switch.Tidy),
+		engine.Call(func(ctx context.Context) { s.state.Ledger.RememberVerified(ctx) }),
+		engine.Call(func(ctx context.Context) { encryptWorkingCopy(ctx, s.state, how.File) }),
 		engine.Call(func(ctx context.Context) { conclude(ctx, newResult(s, restarts)) }),
 	}
 }
 
 // Run takes the steps on the locked hosts.
 func Run(ctx context.Context, s *Restore, how Options, guards shared.Guards, conclude Conclusion) error {
-	defer shared.Tidy(ctx, s.Run, s.TidyTools)
-	shared.UseClient(s.State)
+	defer shared.Tidy(ctx, s.Run, s.Switch.TidyTools)
+	shared.UseClient(s.state)
 	err := s.Do(ctx, Steps(s, how, guards, conclude)...)
 	if err == nil {
 		return nil
@@ -126,9 +124,9 @@ func Run(ctx context.Context, s *Restore, how Options, guards shared.Guards, con
 	}
 	failure := shared.WithJournals(ctx, s.Run, err)
 	if ctx.Err() == nil {
-		_ = s.SaveReplaced(ctx) // the next run tries again
+		_ = s.rollback.saveReplaced(ctx) // the next run tries again
 	}
-	s.NoteWayBack()
+	s.rollback.noteReplaced()
 	return failure
 }
 
@@ -160,31 +158,16 @@ type Conclusion func(context.Context, Result)
 
 func newResult(s *Restore, restarts kube.Outcome) Result {
 	return Result{
-		Snapshot: s.Saved, Revision: s.Contents.Revision, Before: s.Before, NewCA: s.NewCA, Moves: s.Moves(), ControlPlane: restarts,
+		Snapshot: s.Snapshot.Saved, Revision: s.Snapshot.Contents.Revision, Before: s.rollback.before,
+		NewCA: s.authority.isNew, Moves: s.replaced.moves, ControlPlane: restarts,
 	}
-}
-
-// ReadSource checks a snapshot that is on the workstation.
-func ReadSource(ctx context.Context, cluster *inventory.Cluster, log *slog.Logger, how Options, s *Restore) error {
-	s.Source, s.CAKeyLost, s.MakesCopy, s.AskCopy = how.Source, how.NewCA, how.Copy, how.AskCopy
-	s.Source.File = how.File
-	if how.File == "" || isOnHost(cluster, how.File) {
-		return nil
-	}
-	return s.Read(ctx, how.Identity, log)
-}
-
-// isOnHost reports whether a name has the form HOST:PATH, and is no file on the workstation.
-func isOnHost(cluster *inventory.Cluster, name string) bool {
-	_, err := os.Stat(name)
-	return err != nil && slices.ContainsFunc(cluster.Hosts, func(h inventory.Host) bool { return strings.HasPrefix(name, h.Name+":/") })
 }
 
 // dropCachesStep restarts the control plane. A component that fails must not leave the restore unfinished.
 func dropCachesStep(s *Restore, kubernetes *kube.Service, restarts *kube.Outcome) engine.Step {
 	return engine.Once(kube.Step, func(ctx context.Context) error {
-		plane := s.Kubernetes.ControlPlane()
-		for _, url := range s.Moves().Gone {
+		plane := s.state.Kubernetes.ControlPlane()
+		for _, url := range s.replaced.moves.Gone {
 			plane.Members.Leaving = append(plane.Members.Leaving, collector.HostAt("", url))
 		}
 		outcome := plane.DropCaches(ctx)
@@ -222,4 +205,19 @@ func encryptWorkingCopy(ctx context.Context, s *converge.State, file string) {
 		return
 	}
 	shared.EncryptKept(ctx, s, file)
+}
+
+// prepare creates the certificates, and determines what is to be installed. As the first step that
+// changes something, it begins by saving what an earlier restore has replaced.
+func (s *Restore) prepare(ctx context.Context) error {
+	if err := s.rollback.saveEarlier(ctx); err != nil {
+		return err
+	}
+	if err := s.authority.makeCertificates(ctx); err != nil {
+		return err
+	}
+	if err := s.state.Installer.CompareAll(ctx); err != nil {
+		return err
+	}
+	return s.On(s.Hosts, func(h *engine.Host) error { return s.Switch.spare(ctx, h) })
 }

@@ -112,15 +112,15 @@ func grantRoot(tx *bbolt.Tx) error {
 }
 
 // noteUsers says before the confirmation what the authentication in the snapshot means for the new cluster.
-func (s *Restore) noteUsers() error {
-	found, err := lockoutsIn(s.Readable())
+func (s *Loader) noteUsers() error {
+	found, err := lockoutsIn(s.snapshot.readable())
 	if err != nil {
 		return engine.Local(err)
 	}
-	if found.muster || s.admitted {
+	if found.muster || s.snapshot.admitted {
 		s.Report(engine.Note, "resume", "", "the snapshot has authentication enabled; the restored cluster keeps its users, and muster's user "+pki.HealthcheckUser+" gets the role root")
 	}
-	if found.apiserver && s.plan().LosesWrites {
+	if found.apiserver && s.plan.course().LosesWrites {
 		s.Report(engine.Note, "resume", "", fmt.Sprintf("the snapshot has no user for muster's certificate of a kube-apiserver; if Kubernetes uses this cluster, "+
 			"run after the restore: muster ctl -- user add %[1]s --no-password && muster ctl -- user grant-role %[1]s root", apiserverUser))
 	}

@@ -26,7 +26,7 @@ func (r *Rotation) spec() (pki.Spec, error) {
 	if !r.KeepNames || spec.External { // only the inventory can tell whether another CA has signed the right names
 		return spec, nil
 	}
-	in, err := r.PKI.Inspect(spec)
+	in, err := r.pki.Inspect(spec)
 	if err != nil {
 		return spec, err
 	}
@@ -46,15 +46,15 @@ func (r *Rotation) isDue(ctx context.Context, selected func(path string, expires
 	if err != nil {
 		return true
 	}
-	bundle, toMake, err := r.PKI.Examine(spec)
+	bundle, toMake, err := r.pki.Examine(spec)
 	if err != nil || slices.ContainsFunc(toMake, r.isNeeded) {
 		return true
 	}
-	in, err := r.PKI.Inspect(spec)
+	in, err := r.pki.Inspect(spec)
 	isSelected := func(c pki.Certificate) bool {
 		return c.Role != pki.CA && c.Serial != "" && selected(strings.TrimSuffix(c.Path, ".crt"), c.NotAfter)
 	}
-	if err != nil || slices.ContainsFunc(in.Certificates, isSelected) || r.Desired.Use(bundle) != nil {
+	if err != nil || slices.ContainsFunc(in.Certificates, isSelected) || r.desired.Use(bundle) != nil {
 		return true
 	}
 	// While members move, apply gives them other certificates than those of the workstation.
@@ -104,7 +104,7 @@ func (r *Rotation) lacksFiles(ctx context.Context) bool {
 // checkAddresses refuses certificates that would lock out those who use the present address of a member.
 func (r *Rotation) checkAddresses() error {
 	for _, h := range r.Only(moves) {
-		at, pairs := installedAt(h), r.Desired.Bundle.Hosts[h.Name]
+		at, pairs := installedAt(h), r.desired.Bundle.Hosts[h.Name]
 		for _, port := range []struct {
 			url  string
 			pair pki.Pair

@@ -90,8 +90,8 @@ func shakeAll(
 // servesItsLeaves proves that a member serves, on every endpoint, the
 // certificate that the bundle has for it.
 func (r *Rotation) servesItsLeaves(ctx context.Context, h *engine.Host) error {
-	pairs := r.Desired.Bundle.Hosts[h.Name]
-	return shakeAll(ctx, h, r.Desired.Bundle.HealthcheckClient, func(url string, role pki.Role, shown etcdclient.Handshake) error {
+	pairs := r.desired.Bundle.Hosts[h.Name]
+	return shakeAll(ctx, h, r.desired.Bundle.HealthcheckClient, func(url string, role pki.Role, shown etcdclient.Handshake) error {
 		pair := pairs.Server
 		if role == pki.Peer {
 			pair = pairs.Peer

@@ -47,16 +47,16 @@ func (r *Rotation) awaitLoaded(ctx context.Context, hosts []*engine.Host, prove 
 	if len(due) == 0 {
 		return nil
 	}
-	c, err := r.Members.NewClients()
+	c, err := r.members.NewClients()
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 	for _, h := range c.LeaderLast(ctx, due) {
-		if err := r.Kubernetes.ControlPlane().Turn(ctx, h, func() error { return c.Restart(ctx, h) }); err != nil {
+		if err := r.kubernetes.ControlPlane().Turn(ctx, h, func() error { return c.Restart(ctx, h) }); err != nil {
 			return err
 		}
-		if err := r.awaitProof(ctx, h, prove, r.Members.Ready.Timeout); err != nil {
+		if err := r.awaitProof(ctx, h, prove, r.members.Ready.Timeout); err != nil {
 			return engine.OnHost(h.Name, fmt.Errorf("after its restart: %w", err))
 		}
 	}
@@ -66,7 +66,7 @@ func (r *Rotation) awaitLoaded(ctx context.Context, hosts []*engine.Host, prove 
 // awaitProof asks until the proof is there. A definite no ends the wait after
 // the patience given, silence after ReadyTimeout.
 func (r *Rotation) awaitProof(ctx context.Context, h *engine.Host, prove proof, patience time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, r.Members.Ready.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, r.members.Ready.Timeout)
 	defer cancel()
 	tick := time.NewTicker(service.Poll)
 	defer tick.Stop()
@@ -94,7 +94,8 @@ func (r *Rotation) awaitProof(ctx context.Context, h *engine.Host, prove proof, 
 			if errors.Is(ctx.Err(), context.Canceled) {
 				return fmt.Errorf("%s: check the certificates of the member: %w", h.Name, ctx.Err())
 			}
-			return hint.Add(fmt.Errorf("%s: the member does not answer within %v (--timeout): %w", h.Name, r.Members.Ready.Timeout, err), "run muster status to see the state of each member")
+			return hint.Add(fmt.Errorf("%s: the member does not answer within %v (--timeout): %w", h.Name, r.members.Ready.Timeout, err),
+				"run muster status to see the state of each member")
 		case <-tick.C:
 		}
 	}
@@ -125,7 +126,7 @@ func (r *Rotation) installCertificates(ctx context.Context, h *engine.Host, whic
 			return err
 		}
 	}
-	return r.Installer.Record(ctx, h)
+	return r.installer.Record(ctx, h)
 }
 
 func fileChanges(h *engine.Host) []plan.Change {

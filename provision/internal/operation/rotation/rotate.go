@@ -19,6 +19,7 @@ import (
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/actual"
 	"muster/provision/internal/host/desired"
+	"muster/provision/internal/step/membership"
 	"muster/provision/internal/step/preflight"
 	"muster/provision/inventory"
 	"muster/provision/remote"
@@ -26,7 +27,18 @@ import (
 
 // Rotation renews certificates.
 type Rotation struct {
-	*converge.State
+	*engine.Run
+	pki          *pki.Store
+	members      *membership.Cluster
+	risks        *converge.Risks
+	desired      *converge.Desired
+	observer     *converge.Observer
+	omissions    *converge.Omissions
+	kubernetes   *converge.Kubernetes
+	certificates *converge.Certificates
+	checks       *converge.Checks
+	installer    *converge.Installer
+
 	// CA is the state of the replacement of the CA.
 	CA pki.Rotation
 	// Follows says that another cluster with the same CA has gone through the phase in this run.
@@ -39,20 +51,29 @@ type Rotation struct {
 	Due *bool
 }
 
+// New prepares a renewal or a rotation.
+func New(s *converge.State) *Rotation {
+	return &Rotation{
+		Run: s.Run, pki: s.PKI, members: s.Members, risks: s.Risks, desired: s.Desired, observer: s.Observer,
+		omissions: s.Omissions, kubernetes: s.Kubernetes, certificates: s.Certificates, checks: s.Checks, installer: s.Installer,
+	}
+}
+
 // CheckMembers refuses hosts that are not installed members of the inventory's cluster, before
 // anything is changed.
 func (r *Rotation) CheckMembers(context.Context) error {
-	if err := preflight.Outdated(r.Run, r.PKI); err != nil {
+	if err := preflight.Outdated(r.Run, r.pki); err != nil {
 		return err
 	}
 	if r.Due == nil { // else the run that does the work warns
-		preflight.WarnOfAbandonedCAs(r.Run, r.PKI)
+		preflight.WarnOfAbandonedCAs(r.Run, r.pki)
 	}
-	found, err := preflight.Examiner{Run: r.Run, Store: r.PKI}.Examine(r.Hosts, preflight.Clock, preflight.Privilege, preflight.AsRoot(checkMember))
+	found, err := preflight.Examiner{Run: r.Run, Store: r.pki}.Examine(r.Hosts, preflight.Clock, preflight.Privilege,
+		preflight.AsRoot(checkMember))
 	if err != nil {
 		return err
 	}
-	if err := r.Checks.ExamineAPIServers(found); err != nil {
+	if err := r.checks.ExamineAPIServers(found); err != nil {
 		return err
 	}
 	return found.OrNil()
@@ -60,7 +81,7 @@ func (r *Rotation) CheckMembers(context.Context) error {
 
 // LeaveOutUnfit goes on without a minority of hosts whose members cannot take new certificates now.
 func (r *Rotation) LeaveOutUnfit() error {
-	return r.Omissions.WithoutUnfit(preflight.Clock, preflight.Privilege, preflight.AsRoot(checkMember))
+	return r.omissions.WithoutUnfit(preflight.Clock, preflight.Privilege, preflight.AsRoot(checkMember))
 }
 
 func checkMember(e *preflight.Exam) error {
@@ -90,14 +111,14 @@ func (r *Rotation) RenewCertificates(due func(path string, expires time.Time) bo
 		if err != nil {
 			return engine.Local(err)
 		}
-		bundle, made, err := r.PKI.Renew(ctx, spec, due)
+		bundle, made, err := r.pki.Renew(ctx, spec, due)
 		if err != nil {
 			return engine.Local(err)
 		}
-		if err := r.Desired.Created(bundle, made); err != nil {
+		if err := r.desired.Created(bundle, made); err != nil {
 			return err
 		}
-		if err := r.Certificates.CheckNames(ctx, bundle); err != nil {
+		if err := r.certificates.CheckNames(ctx, bundle); err != nil {
 			return err
 		}
 		return r.checkAddresses()
@@ -119,7 +140,7 @@ func (r *Rotation) RollCertificates(ctx context.Context) error {
 			return engine.OnHost(h.Name, err)
 		}
 	}
-	if err := r.Members.RestartTogether(ctx, unhealthy); errors.As(err, new(*diagnosis.Refusal)) {
+	if err := r.members.RestartTogether(ctx, unhealthy); errors.As(err, new(*diagnosis.Refusal)) {
 		// The new files alone may have given the members a quorum. They then need no restart.
 		if still, _ := r.splitByHealth(ctx); len(still) > 0 {
 			return err
@@ -147,7 +168,7 @@ func (r *Rotation) RollCertificates(ctx context.Context) error {
 // hasOtherCause reports whether a majority works, and no certificate explains why the others do not. A restart would not help those.
 func (r *Rotation) hasOtherCause(unhealthy, healthy []*engine.Host) bool {
 	changesCA := r.CA.Phase != "" && r.CA.Phase != pki.Settled
-	explained := len(r.Observer.Findings.With(diagnosis.CertificatesExpired, diagnosis.CertificateWrong)) > 0
+	explained := len(r.observer.Findings.With(diagnosis.CertificatesExpired, diagnosis.CertificateWrong)) > 0
 	return len(healthy) > len(unhealthy) && !changesCA && !explained
 }
 
@@ -165,9 +186,9 @@ func (r *Rotation) splitByHealth(ctx context.Context) (unhealthy, healthy []*eng
 	var wg sync.WaitGroup
 	for i, h := range r.Hosts {
 		wg.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, h.Remote.Limit(r.Members.Ready.Timeout/10))
+			ctx, cancel := context.WithTimeout(ctx, h.Remote.Limit(r.members.Ready.Timeout/10))
 			defer cancel()
-			up[i] = r.Members.Ready.Within(ctx, h)
+			up[i] = r.members.Ready.Within(ctx, h)
 		})
 	}
 	wg.Wait()
@@ -183,7 +204,7 @@ func (r *Rotation) splitByHealth(ctx context.Context) (unhealthy, healthy []*eng
 
 // servedNote names what every endpoint of the host has been seen to serve.
 func (r *Rotation) servedNote(h *engine.Host) string {
-	pairs := r.Desired.Bundle.Hosts[h.Name]
+	pairs := r.desired.Bundle.Hosts[h.Name]
 	return fmt.Sprintf("serves %s to clients and %s to members", serialOf(pairs.Server), serialOf(pairs.Peer))
 }
 
@@ -198,7 +219,7 @@ func serialOf(pair pki.Pair) string {
 // StartRotation makes the new CA, or finds how far its introduction has come.
 func (r *Rotation) StartRotation(ctx context.Context) error {
 	spec := desired.Certificates(r.Cluster)
-	change, err := r.PKI.Sharing(spec)
+	change, err := r.pki.Sharing(spec)
 	if err == nil && len(change.Added)+len(change.Removed) > 0 { // a removed person could decrypt the new CA
 		err = hint.Add(fmt.Errorf("the keys in %s are not yet encrypted for the pki.recipients of the inventory", r.Cluster.PKI.Dir), "run muster apply first")
 	}
@@ -211,7 +232,7 @@ func (r *Rotation) StartRotation(ctx context.Context) error {
 	if err != nil {
 		return engine.Local(err)
 	}
-	made, err := r.PKI.StartRotation(ctx, spec)
+	made, err := r.pki.StartRotation(ctx, spec)
 	if err != nil {
 		return engine.Local(err)
 	}
@@ -226,31 +247,31 @@ func (r *Rotation) StartRotation(ctx context.Context) error {
 // run has left half made is made again; when the CA key is lost, or the CA has
 // expired, they are taken as they are.
 func (r *Rotation) readRotation(ctx context.Context, made []pki.Change) (err error) {
-	if r.CA, err = r.PKI.Rotation(ctx); err != nil {
+	if r.CA, err = r.pki.Rotation(ctx); err != nil {
 		return engine.Local(err)
 	}
 	spec := desired.Certificates(r.Cluster)
-	bundle, more, err := r.PKI.Ensure(ctx, spec)
+	bundle, more, err := r.pki.Ensure(ctx, spec)
 	if err == nil {
-		return r.Desired.Created(bundle, append(made, more...))
+		return r.desired.Created(bundle, append(made, more...))
 	}
 	if !errors.Is(err, pki.ErrKeyMissing) && !errors.Is(err, pki.ErrExpired) {
 		return engine.Local(err)
 	}
-	in, err := r.PKI.Inspect(spec)
+	in, err := r.pki.Inspect(spec)
 	if err != nil {
 		return engine.Local(err)
 	}
 	if _, err := etcdclient.TLS(in.Bundle.CA, in.Bundle.HealthcheckClient); err != nil {
 		return engine.Local(hint.Add(fmt.Errorf("load muster's client certificate from %s: %w", r.Cluster.PKI.Dir, err), "move its files away and run muster certs recover to copy them from the hosts"))
 	}
-	return r.Desired.Created(in.Bundle, made)
+	return r.desired.Created(in.Bundle, made)
 }
 
 // HasExpired reports whether the old CA or some of its leaves had expired when the run began. The
 // cluster then cannot be healthy before it has leaves of the new CA.
 func (r *Rotation) HasExpired() bool {
-	return r.CA.Expired || len(r.Observer.Findings.With(diagnosis.CertificatesExpired)) > 0
+	return r.CA.Expired || len(r.observer.Findings.With(diagnosis.CertificatesExpired)) > 0
 }
 
 // TrustNewCA installs the bundle of both CAs everywhere and proves that every
@@ -270,7 +291,7 @@ func (r *Rotation) TrustNewCA(ctx context.Context) error {
 	if err := r.awaitLoaded(ctx, hosts, trusts(r.CA.NewClient)); err != nil {
 		return err
 	}
-	if err := r.PKI.NoteInstalled(ctx); err != nil {
+	if err := r.pki.NoteInstalled(ctx); err != nil {
 		return engine.Local(err)
 	}
 	return nil
@@ -289,24 +310,24 @@ func (r *Rotation) installBundle(ctx context.Context, hosts []*engine.Host) erro
 // SwitchCA lets the new CA sign and renews every leaf.
 func (r *Rotation) SwitchCA(ctx context.Context) error {
 	if r.CA.Phase == pki.Trusting && !r.HasExpired() {
-		if err := r.Kubernetes.ControlPlane().BeforeCAChange(ctx, diagnosis.SwitchCA, r.CA.NewCA, r.Prepared); err != nil {
+		if err := r.kubernetes.ControlPlane().BeforeCAChange(ctx, diagnosis.SwitchCA, r.CA.NewCA, r.Prepared); err != nil {
 			return err
 		}
 		if err := r.permitDistrust(ctx, nil); err != nil {
 			return err
 		}
 	}
-	if err := r.PKI.SwitchCA(ctx); err != nil {
+	if err := r.pki.SwitchCA(ctx); err != nil {
 		return engine.Local(err)
 	}
-	bundle, made, err := r.PKI.Ensure(ctx, desired.Certificates(r.Cluster))
+	bundle, made, err := r.pki.Ensure(ctx, desired.Certificates(r.Cluster))
 	if err != nil {
 		return engine.Local(err)
 	}
-	if r.CA, err = r.PKI.Rotation(ctx); err != nil {
+	if r.CA, err = r.pki.Rotation(ctx); err != nil {
 		return engine.Local(err)
 	}
-	return r.Desired.Created(bundle, made)
+	return r.desired.Created(bundle, made)
 }
 
 // ProveNewLeaves demands, on every endpoint of every member, a certificate of
@@ -314,7 +335,7 @@ func (r *Rotation) SwitchCA(ctx context.Context) error {
 func (r *Rotation) ProveNewLeaves(ctx context.Context) error {
 	return r.On(r.Hosts, func(h *engine.Host) error {
 		err := r.awaitProof(ctx, h, func(ctx context.Context, h *engine.Host) error {
-			return shakeAll(ctx, h, r.Desired.Bundle.HealthcheckClient, func(url string, _ pki.Role, shown etcdclient.Handshake) error {
+			return shakeAll(ctx, h, r.desired.Bundle.HealthcheckClient, func(url string, _ pki.Role, shown etcdclient.Handshake) error {
 				if !shown.ServedBy(r.CA.NewCA) {
 					return hint.Add(&staleError{fmt.Sprintf("%s still serves a certificate of the old CA (%x) on %s, so the old CA stays trusted", h.Name, shown.Served.SerialNumber, url)}, "run muster certs renew, then muster certs rotate-ca")
 				}
@@ -333,14 +354,14 @@ const reconnectTime = time.Second
 // kube-apiserver keeps its connections to the others.
 func (r *Rotation) DropOldCA(ctx context.Context) error {
 	if r.CA.Phase == pki.Issuing {
-		if err := r.Kubernetes.ControlPlane().BeforeCAChange(ctx, diagnosis.DropCA, r.CA.NewCA, r.Prepared); err != nil {
+		if err := r.kubernetes.ControlPlane().BeforeCAChange(ctx, diagnosis.DropCA, r.CA.NewCA, r.Prepared); err != nil {
 			return err
 		}
 		if err := r.permitDistrust(ctx, r.otherCAs()); err != nil {
 			return err
 		}
 	}
-	if err := r.PKI.DropOldCA(ctx); err != nil {
+	if err := r.pki.DropOldCA(ctx); err != nil {
 		return engine.Local(err)
 	}
 	if err := r.readRotation(ctx, nil); err != nil {
@@ -387,7 +408,7 @@ func (r *Rotation) FindOldKeys(ctx context.Context) error {
 
 // EndRotation archives the old CA.
 func (r *Rotation) EndRotation(ctx context.Context) error {
-	made, err := r.PKI.EndRotation(ctx)
+	made, err := r.pki.EndRotation(ctx)
 	if err != nil {
 		return engine.Local(err)
 	}

@@ -26,7 +26,7 @@ func (r *Rotation) CheckShared(until pki.Phase) func(context.Context) error {
 		if len(shared) == 0 {
 			return nil
 		}
-		state, err := r.PKI.Rotation(ctx)
+		state, err := r.pki.Rotation(ctx)
 		if err != nil {
 			return engine.Local(err)
 		}

@@ -20,13 +20,13 @@ import (
 // reviewed reports whether the hosts tell which CAs were approved. Everybody who can commit can
 // change a directory with recipients, and only apply shows a plan.
 func (r *Rotation) reviewed() bool {
-	return len(r.Cluster.PKI.Recipients) > 0 && !r.Follows && r.Certificates.InstalledCAs() != nil
+	return len(r.Cluster.PKI.Recipients) > 0 && !r.Follows && r.certificates.InstalledCAs() != nil
 }
 
 // checkTrust refuses to install a CA that needs a review, and names every other change of trust.
 func (r *Rotation) checkTrust(ctx context.Context) error {
-	begun, err := r.PKI.Rotation(ctx)
-	if added := pki.NameCAs(r.PKI.Trusted(), r.Certificates.InstalledCAs()); len(added) > 0 && r.reviewed() {
+	begun, err := r.pki.Rotation(ctx)
+	if added := pki.NameCAs(r.pki.Trusted(), r.certificates.InstalledCAs()); len(added) > 0 && r.reviewed() {
 		fix := "remove it from the file, or review it with muster plan and install it with muster apply"
 		if begun.Installed && slices.Equal(added, pki.NameCAs(begun.NewCA)) {
 			fix = "an outdated checkout may have removed it from the hosts: review it with muster plan, " +
@@ -34,22 +34,22 @@ func (r *Rotation) checkTrust(ctx context.Context) error {
 		}
 		return hint.Add(fmt.Errorf("%s/ca.crt has the CA %s, which no host trusts", r.Cluster.PKI.Dir, added[0]), fix)
 	}
-	r.Certificates.WarnOfTrust(begun.NewCA, begun.OldCA)
+	r.certificates.WarnOfTrust(begun.NewCA, begun.OldCA)
 	if err != nil {
 		return err
 	}
-	return r.Certificates.PermitTrust(ctx, begun.NewCA, begun.OldCA)
+	return r.certificates.PermitTrust(ctx, begun.NewCA, begun.OldCA)
 }
 
 // discardUnseenCA gives up a new CA that has reached no host. A run that was killed leaves one, but
 // so can a commit, whose author then has the key. A CA that an outdated checkout has removed from the hosts stays:
 // clients may trust it, and would be locked out by another one.
 func (r *Rotation) discardUnseenCA(ctx context.Context) error {
-	begun, err := r.PKI.Rotation(ctx)
-	if err != nil || !r.reviewed() || begun.Installed || len(pki.NameCAs(begun.NewCA, r.Certificates.InstalledCAs())) == 0 {
+	begun, err := r.pki.Rotation(ctx)
+	if err != nil || !r.reviewed() || begun.Installed || len(pki.NameCAs(begun.NewCA, r.certificates.InstalledCAs())) == 0 {
 		return err
 	}
-	return r.PKI.CancelRotation(ctx)
+	return r.pki.CancelRotation(ctx)
 }
 
 // restoreTrust repeats the first phase for the hosts from which an outdated checkout has removed the new CA,
@@ -67,13 +67,13 @@ func (r *Rotation) restoreTrust(ctx context.Context) error {
 func (r *Rotation) permitDistrust(ctx context.Context, otherCAs []string) error {
 	seen := diagnosis.Evidence{Now: time.Now()}
 	if !r.CA.Expired { // else they are locked out already
-		seen.Exports = reading.Of(r.PKI.Copies(seen.Now))
+		seen.Exports = reading.Of(r.pki.Copies(seen.Now))
 	}
-	return r.Risks.Permit(ctx, diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Distrust, Vouched: r.Prepared, OtherCAs: otherCAs},
+	return r.risks.Permit(ctx, diagnosis.Allow(diagnosis.Operation{Action: diagnosis.Distrust, Vouched: r.Prepared, OtherCAs: otherCAs},
 		seen))
 }
 
-func (r *Rotation) otherCAs() []string { return pki.NameCAs(r.PKI.Trusted(), r.CA.NewCA, r.CA.OldCA) }
+func (r *Rotation) otherCAs() []string { return pki.NameCAs(r.pki.Trusted(), r.CA.NewCA, r.CA.OldCA) }
 
 func (r *Rotation) warnOfOtherCAs() {
 	for _, ca := range r.otherCAs() {
@@ -85,8 +85,8 @@ func (r *Rotation) warnOfOtherCAs() {
 // warnOfFormerRecipients ends a replacement that began before a removal. The next one does not
 // follow by itself, because other clients need new files between its phases.
 func (r *Rotation) warnOfFormerRecipients() {
-	exposure := r.PKI.Exposure(desired.Certificates(r.Cluster))
-	if f, exposed := collector.ExposedKeys(r.PKI, r.Cluster, exposure).Finding(); exposed {
+	exposure := r.pki.Exposure(desired.Certificates(r.Cluster))
+	if f, exposed := collector.ExposedKeys(r.pki, r.Cluster, exposure).Finding(); exposed {
 		r.Report(engine.Warning, "certificates", "", f.What+"; "+f.Remedy)
 	}
 	if former := exposure.Former; len(former) > 0 {
