@@ -35,7 +35,8 @@ func Examine(ctx context.Context, r *converge.State, status Status) (*Report, er
 	d.report.Findings, d.report.Warnings = diagnosis.ForDoctor(status.Evidence)
 	d.listHosts()
 	d.mixedVersions()
-	if _, wrong := r.Observer.Findings.Having(diagnosis.WrongData).Blocking(); wrong { // every further fix would be for the wrong hosts or data
+	if _, wrong := r.Observer.Findings.Having(diagnosis.WrongData).Blocking(); wrong {
+		// Every further fix would be for the wrong hosts or data.
 		return &d.report, ctx.Err()
 	}
 	d.reachAPIServers(ctx)

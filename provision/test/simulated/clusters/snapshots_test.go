@@ -24,11 +24,12 @@ func TestAutomaticSnapshots(t *testing.T) {
 	}
 	root, recovered := filepath.Join(elsewhere, "test-backups"), "recover/"+strings.Repeat("ab", 32)+".db"
 	for name, content := range map[string]string{
-		"before-apply/old.db":      "data",
-		"before-apply/old.db.json": `{"format":1,"file":"old.db","time":"2020-01-01T00:00:00Z","cluster":"test","sha256":"ab","size":4,"revision":7}`,
-		recovered:                  "data",
-		"recover/incoming.db":      "incomplete",
-		"continuous/ab-1.db":       "a state of the continuous backup",
+		"before-apply/old.db": "data",
+		"before-apply/old.db.json": `{"format":1,"file":"old.db","time":"2020-01-01T00:00:00Z","cluster":"test",` +
+			`"sha256":"ab","size":4,"revision":7}`,
+		recovered:             "data",
+		"recover/incoming.db": "incomplete",
+		"continuous/ab-1.db":  "a state of the continuous backup",
 	} {
 		path := filepath.Join(root, name)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(content), 0o600)); err != nil {
