@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/operation/adoption"
 	"muster/provision/internal/step/oldetcd"
@@ -60,7 +59,7 @@ func FindEtcd(ctx context.Context, hosts *inventory.Cluster, o Options, server s
 	// The facts have the addresses of the host.
 	if err := s.Do(ctx, engine.EachHost("connect", engine.Connect), engine.EachHost("look", a.Look), missing,
 		engine.EachHost("facts", converge.ReadFactsWithoutBinaries)); err != nil {
-		return nil, shared.WithJournals(ctx, s.Run, err)
+		return nil, withJournals(ctx, s.Run, err)
 	}
 	byOthers := func(h inventory.Host) bool { return a.Old(h.Name).Installer != oldetcd.Kubeadm }
 	if topology == "" && !slices.ContainsFunc(hosts.Hosts, byOthers) {
@@ -122,7 +121,7 @@ func inspectOld(ctx context.Context, cluster *inventory.Cluster, o Options, a *a
 		return wrong
 	}
 	if err != nil {
-		return shared.WithJournals(ctx, a.Run, err)
+		return withJournals(ctx, a.Run, err)
 	}
 	return nil
 }

@@ -2,7 +2,6 @@ package provision
 
 import (
 	"muster/pki"
-	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/desired"
 	"muster/provision/internal/host/journal"
@@ -30,10 +29,6 @@ type (
 	StepError = engine.Error
 	// StepErrors are the failures that ended a run, at most one for each host.
 	StepErrors = engine.Errors
-	// Failure is an operation that ended before its goal. It carries what the hosts had to say.
-	Failure = shared.Failure
-	// Diagnosis is what a host that failed says about its member.
-	Diagnosis = shared.Diagnosis
 	// PreflightError holds every problem that was found before the first change.
 	PreflightError = preflight.Error
 	// PreflightProblem is one reason not to begin.

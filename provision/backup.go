@@ -14,7 +14,6 @@ import (
 	"muster/provision/base/clock"
 	"muster/provision/hint"
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/collector"
 	"muster/provision/internal/diagnosis"
 	"muster/provision/internal/engine"
@@ -36,7 +35,7 @@ func Backup(ctx context.Context, cluster *inventory.Cluster, o Options, place sn
 	}
 	defer finish(r, o)
 	if err := someReached(r.Run, unreachable); err != nil {
-		return nil, shared.WithJournals(ctx, r.Run, err)
+		return nil, withJournals(ctx, r.Run, err)
 	}
 	tellUnreached(r.Run, unreachable)
 	if !place.Unencrypted {
@@ -48,7 +47,7 @@ func Backup(ctx context.Context, cluster *inventory.Cluster, o Options, place sn
 		return err
 	})
 	if err := r.Do(ctx, save); err != nil {
-		return nil, shared.WithJournals(ctx, r.Run, err)
+		return nil, withJournals(ctx, r.Run, err)
 	}
 	rememberSaved(ctx, r, saved)
 	return saved, nil

@@ -104,7 +104,7 @@ func rotate(ctx context.Context, cluster *inventory.Cluster, o Options, until pk
 	r.Follows = follows
 	r.Prepared = o.Prepared
 	if err := s.Do(ctx, rotation.RotateSteps(s, r, until)...); err != nil {
-		return nil, shared.Explain(ctx, s.Run, err)
+		return nil, shared.WithJournals(ctx, s.Run, err)
 	}
 	reached, err := s.PKI.Rotation(ctx)
 	if err != nil {
@@ -137,7 +137,7 @@ func RecoverCertificates(ctx context.Context, cluster *inventory.Cluster, o Opti
 	defer finish(r, o)
 	unreachable := reach(ctx, r.Run)
 	if err := someReached(r.Run, unreachable); err != nil {
-		return nil, shared.WithJournals(ctx, r.Run, err)
+		return nil, withJournals(ctx, r.Run, err)
 	}
 	tellUnreached(r.Run, unreachable)
 	changes, missing, err := rotation.RecoverDirectory(ctx, r, unreachable)

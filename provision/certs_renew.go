@@ -92,9 +92,9 @@ func runRenewal(ctx context.Context, cluster *inventory.Cluster, o Options, whic
 			func(ctx context.Context) error { return firstLook(ctx, s, watch, unreachable, due) })),
 	)
 	if reached == nil {
-		return nil, shared.WithJournals(ctx, s.Run, err)
+		return nil, withJournals(ctx, s.Run, err)
 	}
-	return &CertificateReport{Changes: s.Changes(), Elapsed: time.Since(begun), Phase: reached.Phase}, shared.WithJournals(ctx, s.Run, err)
+	return &CertificateReport{Changes: s.Changes(), Elapsed: time.Since(begun), Phase: reached.Phase}, withJournals(ctx, s.Run, err)
 }
 
 // glance connects to the hosts and reads them. It returns, in their order, why that has failed.

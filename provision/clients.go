@@ -7,7 +7,6 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/etcd/connpool"
 	"muster/provision/inventory"
 )
@@ -23,7 +22,7 @@ func WithClients(ctx context.Context, cluster *inventory.Cluster, o Options, do 
 	}
 	defer finish(r, o)
 	if err := someReached(r.Run, unreachable); err != nil {
-		return shared.WithJournals(ctx, r.Run, err)
+		return withJournals(ctx, r.Run, err)
 	}
 	c, err := r.Members.NewClients()
 	if err != nil {

@@ -3,6 +3,7 @@ package provision
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"time"
 
@@ -75,7 +76,15 @@ type RollingOptions struct {
 }
 
 // RollingError is the failure that has ended ExecRolling.
-type RollingError = remoteexec.RollingError
+type RollingError struct {
+	Err error
+	// Remaining are the hosts on which the command has failed or has not run.
+	Remaining []string
+}
+
+func (e *RollingError) Error() string { return e.Err.Error() }
+
+func (e *RollingError) Unwrap() error { return e.Err }
 
 // ExecRolling runs a command that may reboot a host or restart its member, on one host at a time. It goes on
 // when the members and kube-apiservers of that host work again, including those of sibling clusters. It calls
@@ -95,6 +104,16 @@ func ExecRolling(
 		defer finish(s, o)
 		all = append(all, s)
 	}
-	return remoteexec.Rolling(ctx, all, remoteexec.Options(exec), remoteexec.RollingOptions(how),
-		func(r remoteexec.Result) { each(ExecResult(r)) })
+	tell := func(result remoteexec.Result) { each(ExecResult(result)) }
+	r, err := remoteexec.NewRolling(all, remoteexec.Options(exec), remoteexec.RollingOptions(how), tell)
+	if err != nil {
+		return err
+	}
+	if err = all[0].Do(ctx, r.Steps()...); errors.Is(err, ErrDeclined) {
+		return ErrDeclined
+	}
+	if err != nil {
+		return &RollingError{Err: withJournals(ctx, all[0].Run, err), Remaining: r.Remaining()}
+	}
+	return nil
 }

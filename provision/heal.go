@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"muster/provision/hint"
-	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/operation/heal"
 	"muster/provision/internal/operation/rotation"
 	"muster/provision/inventory"
@@ -104,7 +103,7 @@ func findDamaged(ctx context.Context, cluster *inventory.Cluster, o Options) (st
 	}
 	defer finish(s, o)
 	if err := someReached(s.Run, unreachable); err != nil {
-		return "", shared.WithJournals(ctx, s.Run, err)
+		return "", withJournals(ctx, s.Run, err)
 	}
 	return heal.FindDamaged(ctx, s, unreachable)
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/host/journal"
 	"muster/provision/internal/operation/logs"
 	"muster/provision/inventory"
@@ -36,7 +35,7 @@ func Logs(ctx context.Context, cluster *inventory.Cluster, o Options, which LogO
 	defer finish(r, o)
 	unreachable := reach(ctx, r.Run)
 	if err := someReached(r.Run, unreachable); err != nil {
-		return shared.WithJournals(ctx, r.Run, err)
+		return withJournals(ctx, r.Run, err)
 	}
 	return logs.Read(ctx, r.Run, unreachable, logs.Options(which), emit)
 }

@@ -84,5 +84,5 @@ func runRemoval(ctx context.Context, r *engine.Run, steps []engine.Step) (change
 	if err = r.Do(ctx, steps...); errors.Is(err, ErrDeclined) {
 		return 0, ErrDeclined
 	}
-	return r.Changes(), shared.Explain(ctx, r, err)
+	return r.Changes(), shared.WithJournals(ctx, r, err)
 }

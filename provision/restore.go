@@ -100,7 +100,7 @@ func Restore(ctx context.Context, cluster *inventory.Cluster, o Options, how Res
 	}
 	defer finish(s, o)
 	if err := s.Do(ctx, shared.LockSteps(s.Run)); err != nil {
-		return nil, shared.WithJournals(ctx, s.Run, err)
+		return nil, withJournals(ctx, s.Run, err)
 	}
 	report := &RestoreReport{}
 	r := restore.New(s, source, restore.Request{MakesCopy: how.Copy, AskCopy: how.AskCopy, CAKeyLost: how.NewCA})

@@ -8,7 +8,6 @@ import (
 	"muster/pki"
 	"muster/provision/base/meter"
 	"muster/provision/internal/cluster/converge"
-	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/desired"
 	"muster/provision/inventory"
@@ -32,6 +31,7 @@ func beginWithoutKeys(operation string, cluster *inventory.Cluster, o Options) (
 
 func beginWith(store *pki.Store, operation string, cluster *inventory.Cluster, o Options) (*converge.State, error) {
 	r := &engine.Run{Operation: operation, Cluster: cluster, Reporter: o.Reporter, Log: o.Log, Concurrency: o.Concurrency}
+	r.Explain = explainer(r)
 	if o.Fleet != nil {
 		r.Dialer = o.Fleet.dialer
 		return o.accepting(converge.New(r, store, o.Fleet.programs, o.readyTimeout(cluster)))
@@ -108,7 +108,7 @@ func withReachable(ctx context.Context, operation string, cluster *inventory.Clu
 	defer finish(s, o)
 	unreachable := reach(ctx, s.Run)
 	if err := someReached(s.Run, unreachable); err != nil {
-		return shared.WithJournals(ctx, s.Run, err)
+		return withJournals(ctx, s.Run, err)
 	}
 	for i, h := range s.Hosts {
 		if unreachable[i] != nil {
@@ -116,7 +116,7 @@ func withReachable(ctx context.Context, operation string, cluster *inventory.Clu
 		}
 	}
 	if err := s.DoWithin(ctx, engine.EachHost("look", converge.ReadFacts)); err != nil {
-		return shared.WithJournals(ctx, s.Run, err)
+		return withJournals(ctx, s.Run, err)
 	}
 	return do(s)
 }

@@ -13,7 +13,6 @@ import (
 	"muster/pki"
 	"muster/provision/etcdclient"
 	"muster/provision/hint"
-	"muster/provision/internal/cluster/shared"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/etcd/connpool"
 	"muster/provision/internal/etcd/keyusage"
@@ -110,7 +109,7 @@ func topOfHosts(ctx context.Context, cluster *inventory.Cluster, o Options, how 
 	defer finish(s, o)
 	unreachable := reach(ctx, s.Run)
 	if err := someReached(s.Run, unreachable); err != nil {
-		return shared.WithJournals(ctx, s.Run, err)
+		return withJournals(ctx, s.Run, err)
 	}
 	redials, known := make([]redial, len(s.Hosts)), map[string]keyusage.Member{}
 	ctx, cancel := context.WithCancel(ctx)

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"slices"
@@ -26,6 +27,9 @@ type Run struct {
 	Dialer     *remote.Dialer
 	Reporter   Reporter
 	Log        *slog.Logger
+	// Explain turns an error of Do into that of an operation, and asks the hosts that failed for their journals.
+	// It returns nil, other errors, and its own results as they are.
+	Explain func(ctx context.Context, operation string, err error) error
 	// Concurrency is the number of hosts that are changed at the same time.
 	Concurrency int
 

@@ -1,4 +1,4 @@
-// Package shared has the steps and the checks that several operations share, and the Failure with which they end.
+// Package shared has the steps and the checks that several operations share.
 package shared
 
 import (

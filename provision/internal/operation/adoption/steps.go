@@ -105,7 +105,7 @@ func Run(ctx context.Context, a *Adoption, confirm func(context.Context, Takeove
 	if errors.Is(err, engine.ErrDeclined) {
 		return engine.ErrDeclined
 	}
-	return shared.Explain(ctx, a.Run, err)
+	return shared.WithJournals(ctx, a.Run, err)
 }
 
 // leaveOutForUndo lets an undo go on without some hosts that cannot be reached.

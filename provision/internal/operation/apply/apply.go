@@ -127,7 +127,7 @@ func runOnce(ctx context.Context, o Options) (*Run, error) {
 // explain returns the error with which a run ends.
 func (a *Run) explain(ctx context.Context, err error) error {
 	if !a.migrates { // the recovery has asked the hosts before it started the members again
-		err = shared.Explain(ctx, a.s.Run, err)
+		err = shared.WithJournals(ctx, a.s.Run, err)
 	}
 	switch {
 	case a.verified:

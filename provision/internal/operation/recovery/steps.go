@@ -72,10 +72,7 @@ func (b *rebuild) run(ctx context.Context) error {
 	case errors.Is(err, engine.ErrDeclined):
 		return engine.ErrDeclined
 	default:
-		err = shared.WithJournals(ctx, b.s.Run, err)
-		if f, found := errors.AsType[*shared.Failure](err); found {
-			f.Operation = operation
-		}
+		err = b.s.Explain(ctx, operation, err)
 	}
 	if err != nil {
 		b.stopped.StartAgain(ctx, b.s.Members)

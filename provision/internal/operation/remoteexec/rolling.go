@@ -21,16 +21,6 @@ import (
 	"muster/provision/inventory"
 )
 
-// RollingError is the failure that has ended Rolling.
-type RollingError struct {
-	Err error
-	// Remaining are the hosts on which the command has failed or has not run.
-	Remaining []string
-}
-
-func (e *RollingError) Error() string { return e.Err.Error() }
-func (e *RollingError) Unwrap() error { return e.Err }
-
 // RollingOptions are as in package provision. ReturnTimeout must be set.
 type RollingOptions struct {
 	Hosts         []string
@@ -40,24 +30,22 @@ type RollingOptions struct {
 	Output        func(host string) (stdout, stderr io.Writer)
 }
 
-// Rolling runs a command on one host at a time. all has the runs of the cluster, and then those of its siblings.
-func Rolling(ctx context.Context, all []*converge.State, exec Options, how RollingOptions, each func(Result)) error {
-	r := &rolling{exec: exec, how: how, each: each, all: all}
-	if err := r.choose(); err != nil {
-		return err
-	}
-	err := r.all[0].Do(ctx, engine.Once("connect", r.connect), engine.Once("check", r.confirmPauses), engine.Once("run", r.run))
-	if errors.Is(err, engine.ErrDeclined) {
-		return engine.ErrDeclined
-	}
-	if err != nil {
-		return &RollingError{Err: shared.WithJournals(ctx, r.all[0].Run, err), Remaining: engine.Names(r.left)}
-	}
-	return nil
+// NewRolling chooses the machines. all has the runs of the cluster, and then those of its siblings.
+func NewRolling(all []*converge.State, exec Options, how RollingOptions, each func(Result)) (*Rolling, error) {
+	r := &Rolling{exec: exec, how: how, each: each, all: all}
+	return r, r.choose()
 }
 
-// rolling is a run of Rolling.
-type rolling struct {
+// Steps returns what exec --rolling does, in order.
+func (r *Rolling) Steps() []engine.Step {
+	return []engine.Step{engine.Once("connect", r.connect), engine.Once("check", r.confirmPauses), engine.Once("run", r.run)}
+}
+
+// Remaining returns the machines on which the command has failed or has not run.
+func (r *Rolling) Remaining() []string { return engine.Names(r.left) }
+
+// Rolling runs a command on one host at a time.
+type Rolling struct {
 	exec Options
 	how  RollingOptions
 	each func(Result)
@@ -76,7 +64,7 @@ type hostMember struct {
 }
 
 // membersOn returns the members that a machine has.
-func (r *rolling) membersOn(machine *engine.Host) (membersOn []hostMember) {
+func (r *Rolling) membersOn(machine *engine.Host) (membersOn []hostMember) {
 	for _, s := range r.all {
 		if c, found := s.Cluster.Controller(inventory.APIServer{Address: machine.Address, SSH: machine.SSH}); found {
 			for _, h := range slices.Concat(s.Hosts, s.Absent) {
@@ -89,14 +77,14 @@ func (r *rolling) membersOn(machine *engine.Host) (membersOn []hostMember) {
 	return membersOn
 }
 
-func (r *rolling) membersLeft() (seats []hostMember) {
+func (r *Rolling) membersLeft() (seats []hostMember) {
 	for _, machine := range r.left {
 		seats = append(seats, r.membersOn(machine)...)
 	}
 	return seats
 }
 
-func (r *rolling) choose() error {
+func (r *Rolling) choose() error {
 	var controllers []*engine.Host
 	for i, s := range r.all {
 		if i == 0 || r.how.Siblings {
@@ -129,7 +117,7 @@ func (r *rolling) choose() error {
 }
 
 // connect locks and reads the hosts. It leaves out those that are away and are not to run the command.
-func (r *rolling) connect(ctx context.Context) error {
+func (r *Rolling) connect(ctx context.Context) error {
 	seats := r.membersLeft()
 	for _, s := range r.all {
 		ca, client, err := s.PKI.OpenClient()
@@ -167,7 +155,7 @@ func (r *rolling) connect(ctx context.Context) error {
 	})
 }
 
-func (r *rolling) confirmPauses(ctx context.Context) error {
+func (r *Rolling) confirmPauses(ctx context.Context) error {
 	const fragile = 2
 	seats := r.membersLeft()
 	for _, s := range r.all {
@@ -190,7 +178,7 @@ func (r *rolling) confirmPauses(ctx context.Context) error {
 	return nil
 }
 
-func (r *rolling) run(ctx context.Context) error {
+func (r *Rolling) run(ctx context.Context) error {
 	var finished []*turn
 	for total := len(r.left); len(r.left) > 0; {
 		for _, t := range finished {
@@ -207,7 +195,7 @@ func (r *rolling) run(ctx context.Context) error {
 			return engine.OnHost(machine.Name, err)
 		}
 		machine.Note(fmt.Sprintf("running the command (host %d of %d)", total-len(r.left)+1, total))
-		t := &turn{rolling: r, machine: machine, working: working}
+		t := &turn{Rolling: r, machine: machine, working: working}
 		if err := t.take(ctx); err != nil {
 			return engine.OnHost(machine.Name, err)
 		}
@@ -225,7 +213,7 @@ func (r *rolling) run(ctx context.Context) error {
 
 // next returns a machine whose member is down, which costs no quorum, or else one without a leader. While only one kube-apiserver
 // works, the machines of the others come first, because the command may bring them back.
-func (r *rolling) next(ctx context.Context) (*engine.Host, error) {
+func (r *Rolling) next(ctx context.Context) (*engine.Host, error) {
 	rank := map[*engine.Host]int{}
 	unserved := r.all[0].Kubernetes.ControlPlane().Unserved(ctx)
 	if working := len(kube.Machines(r.all[0].Run)) - len(unserved); working == 1 {
@@ -260,7 +248,7 @@ func (r *rolling) next(ctx context.Context) (*engine.Host, error) {
 }
 
 // prepare returns when the clusters can do without a machine.
-func (r *rolling) prepare(ctx context.Context, machine *engine.Host) (kube.Working, error) {
+func (r *Rolling) prepare(ctx context.Context, machine *engine.Host) (kube.Working, error) {
 	seats := r.membersOn(machine)
 	for _, one := range seats {
 		one.Observer.Findings = one.Observer.ReadCluster(ctx, converge.ReadOptions{Fitness: true, SkipDataSources: true}).Findings
@@ -290,7 +278,7 @@ func (r *rolling) prepare(ctx context.Context, machine *engine.Host) (kube.Worki
 }
 
 // beforeOutage guards the kube-apiservers of the main store, or else those of the first cluster.
-func (r *rolling) beforeOutage(ctx context.Context, machine *engine.Host, seats []hostMember) (kube.Working, error) {
+func (r *Rolling) beforeOutage(ctx context.Context, machine *engine.Host, seats []hostMember) (kube.Working, error) {
 	state, outage := r.all[0], kube.Outage{Machine: machine.Name}
 	for _, one := range seats {
 		if one.State == r.all[0] || len(one.Cluster.Resources()) == 0 {
@@ -303,7 +291,7 @@ func (r *rolling) beforeOutage(ctx context.Context, machine *engine.Host, seats 
 }
 
 // refuseUnfinished keeps a run from taking a host while the command of a run that has stopped can still reboot another.
-func (r *rolling) refuseUnfinished(ctx context.Context) error {
+func (r *Rolling) refuseUnfinished(ctx context.Context) error {
 	machines := kube.Machines(r.all[0].Run)
 	for _, s := range r.all {
 		machines = append(machines, s.Hosts...)

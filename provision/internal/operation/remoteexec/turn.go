@@ -27,7 +27,7 @@ const (
 
 // turn is the part of Rolling on one machine.
 type turn struct {
-	*rolling
+	*Rolling
 	machine *engine.Host
 	working kube.Working
 

@@ -1,7 +1,6 @@
-package shared
+package provision
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,7 +17,6 @@ import (
 	"muster/provision/internal/engine"
 	"muster/provision/internal/host/query"
 	"muster/provision/internal/host/supervisor"
-	"muster/provision/internal/step/kube"
 	"muster/provision/internal/step/preflight"
 	"muster/provision/remote"
 )
@@ -43,49 +41,6 @@ func (f *Failure) Error() string {
 		return f.Operation + " is incomplete: " + partial.Error()
 	}
 	return f.Operation + " failed: " + f.Errors.Error()
-}
-
-// Incomplete returns the Failure of an operation that has left hosts out, or nil. It is a step, so
-// that the events and the hooks show it.
-func Incomplete(ctx context.Context, s *converge.State) error {
-	err := cmp.Or(s.Omissions.Incomplete(), s.Omissions.UnsavedKeys)
-	if err == nil {
-		return nil
-	}
-	const step = "final check"
-	if diagnosis.Verb(s.Operation) != diagnosis.Plan {
-		s.Report(engine.Note, step, "", "the cluster serves: verified "+strings.Join(engine.Names(s.Hosts), ", "))
-	}
-	return WithJournals(ctx, s.Run, s.Do(ctx, engine.Once(step, func(context.Context) error {
-		return engine.Errors{{Step: step, Err: engine.Local(err)}}
-	})))
-}
-
-// StillWorksStep ends an operation with a Failure if it has gone well for the members, but has left Kubernetes down.
-func StillWorksStep(r *engine.Run, kubernetes *kube.Service) engine.Step {
-	return engine.Silent(func(ctx context.Context) error {
-		err := kubernetes.Check(ctx)
-		if err == nil {
-			return nil
-		}
-		return WithJournals(ctx, r, r.Do(ctx, engine.Once(kube.Step, func(context.Context) error { return err })))
-	})
-}
-
-// Explain is WithJournals for the error of a list whose silent entries may have made the Failure already.
-func Explain(ctx context.Context, r *engine.Run, err error) error {
-	if _, explained := err.(*Failure); explained { //nolint:errorlint // the cause of a step may be the Failure of another run
-		return err
-	}
-	return WithJournals(ctx, r, err)
-}
-
-// Noting returns a step function that first notes whether Kubernetes works.
-func Noting(s *converge.State, kubernetes *kube.Service, do func(context.Context) error) func(context.Context) error {
-	return func(ctx context.Context) error {
-		*kubernetes = s.Kubernetes.ControlPlane().Service(ctx)
-		return do(ctx)
-	}
 }
 
 // Unwrap gives errors.Is and errors.As the causes.
@@ -158,11 +113,25 @@ const (
 const unitAndJournalScript = `section unit; unit_facts
 section journal; unit_log "$1"`
 
-// WithJournals wraps the error of a run into a Failure, and asks the hosts that
+// explainer returns the function for engine.Run.Explain.
+func explainer(r *engine.Run) func(context.Context, string, error) error {
+	return func(ctx context.Context, operation string, err error) error {
+		if _, explained := err.(*Failure); explained { //nolint:errorlint // the cause of a step may be the Failure of another run
+			return err
+		}
+		return failureOf(ctx, r, operation, err)
+	}
+}
+
+// withJournals wraps the error of a run into a Failure, and asks the hosts that
 // failed for their unit's state and journal. A failure that names no host is
 // everyone's.
-func WithJournals(ctx context.Context, r *engine.Run, err error) error {
-	f := &Failure{Operation: r.Operation}
+func withJournals(ctx context.Context, r *engine.Run, err error) error {
+	return failureOf(ctx, r, r.Operation, err)
+}
+
+func failureOf(ctx context.Context, r *engine.Run, operation string, err error) error {
+	f := &Failure{Operation: operation}
 	if !errors.As(err, &f.Errors) {
 		return err
 	}
