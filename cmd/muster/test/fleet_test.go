@@ -379,6 +379,11 @@ func TestDailyJobOfAFleet(t *testing.T) {
 	inventories := max(3, numbers(t, *fleetInventories)[0])
 	w, file := newWorkstation(t), startFleet(t, inventories, inventories)
 	w.measure(t, file, inventories, "apply", "--yes", "--binary-dir", w.programs)
+	// One cluster may have the risk that another lacks, so only the whole command can call the flag needless.
+	said, _ := w.command("certs", "renew", "-f", file, "--accept-risk", "ca-removed").CombinedOutput()
+	if text := string(said); strings.Count(text, "which it did not have") != 1 || !strings.Contains(text, "fleet-0: ok") {
+		t.Errorf("a needless --accept-risk:\n%s", said)
+	}
 	stop := w.command("exec", "-f", file, "--cluster", "fleet-2", "--yes", "--", "systemctl", "stop", "musterd")
 	if out, err := stop.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)

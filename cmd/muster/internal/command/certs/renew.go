@@ -24,13 +24,14 @@ import (
 // renewOptions has the flags of muster certs renew, and what it works with.
 type renewOptions struct {
 	fleet *fleet.Runner
+	risks *operation.Risks
 
 	flags operation.Flags
 	which provision.Renewal
 }
 
 func newRenewCommand(factory *cli.Factory) *cobra.Command {
-	o := &renewOptions{fleet: factory.Fleet}
+	o := &renewOptions{fleet: factory.Fleet, risks: factory.Runner.Risks}
 	cmd := &cobra.Command{
 		Use:     "renew",
 		Short:   "renew certificates without downtime",
@@ -78,7 +79,10 @@ func (o *renewOptions) run(ctx context.Context) error {
 	if o.which.Host != "" {
 		r.ForOne = "--host"
 	}
-	return o.fleet.Run(ctx, r)
+	if err := o.fleet.Run(ctx, r); err != nil {
+		return err
+	}
+	return o.risks.CheckAtEnd(o.flags) // any one of the clusters may have had the risk
 }
 
 func (o *renewOptions) runOne(ctx context.Context, worker *fleet.Worker, cluster *inventory.Cluster, which provision.Renewal) error {
@@ -101,9 +105,9 @@ func (o *renewOptions) runOne(ctx context.Context, worker *fleet.Worker, cluster
 	if err != nil {
 		return worker.Errors.Explain(err)
 	}
-	remaining := worker.Runner.Risks.CheckAtEnd(o.flags)
+	var remaining error
 	if !o.flags.AllowProblems {
-		remaining = cmp.Or(errortext.Remaining(len(report.Remaining)), remaining)
+		remaining = errortext.Remaining(len(report.Remaining))
 	}
 	if job, quiet := r.(*progress.Job); quiet {
 		return cmp.Or(remaining, job.Result())
