@@ -179,6 +179,11 @@ func LockedOutByRestart(e Evidence) (found Findings) {
 	return found
 }
 
+// UnknownClients returns the failed readings of the members that serve and have not named their clients.
+func UnknownClients(e Evidence) []FailedRead {
+	return only(e.FailedReads(), func(r FailedRead) bool { return r.is(memberCondition) && e.Of(r.Where).Serves() })
+}
+
 // nameIn returns the name under which a member reports a copy.
 func nameIn(c pki.Copy) string {
 	switch {

@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -45,6 +46,17 @@ func TestClientCertificates(t *testing.T) {
 		if got := textsOf(clientCertificates(newCluster(e))); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
+	}
+}
+
+func TestClientsOfAMemberThatDoesNotNameThemAreUnknown(t *testing.T) {
+	e := healthy(3).evidence()
+	if unknown := UnknownClients(e); len(unknown) > 0 {
+		t.Errorf("with all readings: %v", unknown)
+	}
+	e.Hosts[1].Condition = reading.Without[report.Condition](errors.New("no answer"))
+	if unknown := UnknownClients(e); len(unknown) != 1 || unknown[0].Where != "b" {
+		t.Errorf("without the condition of b: %v", unknown)
 	}
 }
 

@@ -54,12 +54,12 @@ func (s *Desired) Update() error {
 	for _, a := range s.APIServers {
 		a.Want = apiserver.Want(a, s.Bundle)
 	}
-	return s.update(slices.Concat(s.Hosts, s.Absent), s.unguarded())
+	return s.update(slices.Concat(s.Hosts, s.Absent))
 }
 
 // update reads the facts of no other hosts, which may be changing.
-func (s *Desired) update(hosts []*engine.Host, unguarded map[string]bool) error {
-	known := desired.Known{Bootstraps: s.bootstraps, Images: s.images, Unguarded: unguarded, Systems: map[string]desired.System{}}
+func (s *Desired) update(hosts []*engine.Host) error {
+	known := desired.Known{Bootstraps: s.bootstraps, Images: s.images, Systems: map[string]desired.System{}}
 	known.Adopted, known.NoTokenSuffix = s.adopted, s.noTokenSuffix
 	known.NoReadyz, known.ExperimentalFlags, known.Manifests = map[string]bool{}, map[string]bool{}, map[string]string{}
 	for _, h := range hosts {
@@ -85,21 +85,6 @@ func (s *Desired) update(hosts []*engine.Host, unguarded map[string]bool) error 
 		}
 	}
 	return nil
-}
-
-// unguarded returns the hosts of an older release for which a replacement postpones the start
-// guard: the new unit would restart members while the quorum depends on each of them.
-func (s *Desired) unguarded() map[string]bool {
-	if len(s.Replaces) == 0 {
-		return nil
-	}
-	hosts := map[string]bool{}
-	for _, h := range s.Hosts {
-		if unit, exists := h.Facts.Files[h.Unit().Path]; exists && !slices.Contains(s.Replaces, h.Name) {
-			hosts[h.Name] = !strings.Contains(unit.Text, h.Want.Paths.Guard)
-		}
-	}
-	return hosts
 }
 
 // effective returns the inventory as it applies to some hosts now: with the directories that have

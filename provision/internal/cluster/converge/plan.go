@@ -118,6 +118,10 @@ func (s *Planner) planLockouts() (notes []plan.Change) {
 	if s.observer.Readings == nil || len(s.Only(func(h *engine.Host) bool { return planning.Restarts(h.Planned) })) == 0 {
 		return nil
 	}
+	// This is no refusal: the restart may be the repair of that member, and the others name the clients that use all members.
+	for _, r := range diagnosis.UnknownClients(s.observer.Readings.Evidence) {
+		s.Report(engine.Warning, "plan", r.Where, "it is not known whether the restart locks out a client of this member: "+r.Err.Error())
+	}
 	for _, f := range diagnosis.LockedOutByRestart(s.observer.Readings.Evidence) {
 		notes = append(notes, plan.Change{
 			Action: plan.Note, Kind: plan.Certificate, Name: "client",

@@ -55,7 +55,7 @@ func New(r *engine.Run, store *pki.Store, programs install.Source, timeout time.
 	}
 	for _, h := range r.Hosts {
 		h.Adapt = func() error {
-			return s.Desired.update([]*engine.Host{h}, map[string]bool{h.Name: !h.Unit().Guarded})
+			return s.Desired.update([]*engine.Host{h})
 		}
 	}
 	return s, s.Desired.Update()

@@ -93,7 +93,7 @@ func (s *Servers) try(ctx context.Context, h *engine.Host, program etcdbinary.Pr
 		if s.desired.etcds[h.Name], err = program.Version(ctx, nil); err != nil {
 			return nil, err
 		}
-		if err := s.desired.update([]*engine.Host{h}, s.desired.unguarded()); err != nil {
+		if err := s.desired.update([]*engine.Host{h}); err != nil {
 			return nil, err
 		}
 	}

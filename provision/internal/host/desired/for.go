@@ -76,8 +76,6 @@ type Known struct {
 	// manifest in Manifests decides.
 	ExperimentalFlags map[string]bool
 	Manifests         map[string]string
-	// Unguarded are the hosts, by name, whose unit does not get the start guard yet.
-	Unguarded map[string]bool
 	// Systems are those of the hosts, by name.
 	Systems map[string]System
 	// Adopted says that another installer has created the cluster.
@@ -125,16 +123,12 @@ func For(cluster *inventory.Cluster, bundle pki.Bundle, known Known) ([]Host, er
 		if !ok {
 			return nil, fmt.Errorf("determine the configuration of %s: it has no certificates", h.Name)
 		}
-		guard := pathsOf(cluster.Instance).Guard
-		if known.Unguarded[h.Name] {
-			guard = ""
-		}
 		var want Host
 		var err error
 		if cluster.Topology == inventory.Stacked {
-			want, err = stackedFor(cluster, h, bundle, pairs, bootstrap, guard, known)
+			want, err = stackedFor(cluster, h, bundle, pairs, bootstrap, known)
 		} else {
-			want, err = externalFor(cluster, h, bundle, pairs, bootstrap, guard, known)
+			want, err = externalFor(cluster, h, bundle, pairs, bootstrap, known)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("determine the configuration of %s: %w", h.Name, err)
@@ -178,7 +172,7 @@ func Certificates(cluster *inventory.Cluster) pki.Spec {
 }
 
 func externalFor(
-	cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle, pairs pki.HostPairs, bootstrap Bootstrap, guard string, known Known,
+	cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle, pairs pki.HostPairs, bootstrap Bootstrap, known Known,
 ) (Host, error) {
 	at, system := placesOf(cluster.Instance), known.Systems[h.Name]
 	at.system = system
@@ -191,7 +185,7 @@ func externalFor(
 		Config:      at.config,
 		Environment: at.paths.Environment,
 		DataDir:     h.Server.DataDir,
-		Guard:       guard,
+		Guard:       pathsOf(cluster.Instance).Guard,
 		Args:        arguments(cluster, h, bootstrap, at.pki),
 		Variables:   archiveVariables(cluster),
 		Writes:      archiveDirectories(cluster),
@@ -227,7 +221,7 @@ func externalFor(
 		Links: at.links(programs.Dir),
 		Files: files,
 		Units: []Unit{{
-			Name: at.unit, Path: unitPath, Enabled: true, Guarded: guard != "", Flags: shownFlags(cluster, h),
+			Name: at.unit, Path: unitPath, Enabled: true, Flags: shownFlags(cluster, h),
 			RestartOn: append([]string{path.Join(programs.Dir, at.server)}, serverFiles(cluster, files)...),
 		}},
 		Backup: backup,

@@ -96,8 +96,6 @@ type Unit struct {
 	Manifest string
 	// Enabled says that it starts at boot.
 	Enabled bool
-	// Guarded says that it heeds the start guard at Paths.Guard.
-	Guarded bool
 	// Flags are those of the server that the inventory sets.
 	Flags map[string]string
 	// RestartOn lists the files and binaries whose change takes effect only

@@ -30,7 +30,9 @@ const (
 	foundingState   = "new"
 )
 
-func stackedFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle, pairs pki.HostPairs, bootstrap Bootstrap, guard string, known Known) (Host, error) {
+func stackedFor(
+	cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle, pairs pki.HostPairs, bootstrap Bootstrap, known Known,
+) (Host, error) {
 	image, system := known.Images[h.Name], known.Systems[h.Name]
 	manifest, err := templates.EtcdPod{
 		AdvertiseClientURLs: h.ClientURL(),
@@ -39,7 +41,7 @@ func stackedFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle,
 		DataDir:             h.Server.DataDir,
 		CertificatesDir:     stackedPKI,
 		NoReadyz:            known.NoReadyz[h.Name],
-		Guard:               guard,
+		Guard:               pathsOf(cluster.Instance).Guard,
 		Variables:           archiveVariables(cluster),
 		HostRoots:           isContinuous(cluster),
 		Args:                podArguments(cluster, h, bootstrap, known.hasExperimentalFlags(h)),
@@ -89,7 +91,7 @@ func stackedFor(cluster *inventory.Cluster, h inventory.Host, bundle pki.Bundle,
 		Files:    files,
 		Units: []Unit{{
 			Name: podName, Path: stagedManifest, Manifest: manifestPath,
-			Enabled: true, Guarded: guard != "", Flags: shownFlags(cluster, h), RestartOn: restartOn,
+			Enabled: true, Flags: shownFlags(cluster, h), RestartOn: restartOn,
 		}},
 		Backup: backup,
 		Member: memberOf(h),

@@ -282,7 +282,7 @@ func (c *comparison) record() {
 // guard plans the start guard of a verified member. Other members get it when their IDs are recorded.
 func (c *comparison) guard() {
 	have := c.Have.Guard
-	if c.Want.Units[0].Guarded && c.Have.Record.ClusterID != "" && have.Target != have.Wanted {
+	if c.Have.Record.ClusterID != "" && have.Target != have.Wanted {
 		c.addGuard(plan.SetGuard)
 	}
 }
@@ -350,9 +350,7 @@ func (c *comparison) identity() {
 	switch {
 	case have.ClusterID == "" || have.MemberID == "":
 		c.add(plan.WriteIDs, plan.Update, plan.Record, c.Want.Paths.Record, "with the IDs of the cluster and the member")
-		if c.Want.Units[0].Guarded {
-			c.addGuard(plan.WriteIDs)
-		}
+		c.addGuard(plan.WriteIDs)
 	case known && (have.ClusterID != c.Record.ClusterID || have.MemberID != c.Record.MemberID):
 		c.add(plan.WriteIDs, plan.Update, plan.Record, c.Want.Paths.Record, arrow("member ID", have.MemberID, c.Record.MemberID))
 	}

@@ -51,7 +51,7 @@ func Verified(ctx context.Context, h *engine.Host, clusterID, memberID string) e
 		return writeRecord(ctx, h, want)
 	}
 	sentences := []string{"recorded the cluster and member ID in " + h.Want.Paths.Record}
-	guards := h.Unit().Guarded && (have.ClusterID == "" || have.MemberID == "")
+	guards := have.ClusterID == "" || have.MemberID == ""
 	if guards {
 		sentences = append(sentences, guardSentence(h))
 	}

@@ -3,14 +3,12 @@ package clusters
 import (
 	"context"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"muster/provision"
-	"muster/provision/internal/engine"
 	"muster/provision/plan"
 	"muster/provision/snapshot"
 )
@@ -159,39 +157,6 @@ func TestEmptiedMajorityCreatesNoCluster(t *testing.T) {
 	}
 	if unit := l.sh(0, "cat /etc/systemd/system/musterd.service"); !slices.Contains(strings.Fields(unit), "existing") {
 		t.Errorf("the new member was not told to join:\n%s", unit)
-	}
-}
-
-// To add the guard to the other two members would restart them, and cost the quorum.
-func TestReplacePostponesTheGuardOfOtherHosts(t *testing.T) {
-	t.Parallel()
-	l := newLab(t, 3)
-	l.mustApply()
-	for _, h := range l.hosts {
-		name := h.Path("/etc/systemd/system/musterd.service")
-		unit, err := os.ReadFile(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		older := regexp.MustCompile(`(?s)# A member that has run.*exit 1; fi"\n`).ReplaceAll(unit, nil)
-		if err := os.WriteFile(name, older, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		l.console(h, "rm "+guardLink+" && systemctl daemon-reload")
-	}
-	l.sh(2, "systemctl stop musterd && rm -rf /var/lib/muster")
-	l.events.reset()
-	if _, err := provision.Replace(l.context(), l.cluster, l.opts, "controller-2"); err != nil {
-		l.fatal(err)
-	}
-	for _, change := range l.events.texts(engine.Changed) {
-		if strings.HasPrefix(change, "controller-0: ") || strings.HasPrefix(change, "controller-1: ") {
-			t.Errorf("another host was changed: %s", change)
-		}
-	}
-	l.mustApply()
-	for i := range l.hosts {
-		l.sh(i, "test -e "+guardLink+" && grep -q "+guardLink+" /etc/systemd/system/musterd.service")
 	}
 }
 
