@@ -12,10 +12,13 @@ linters:
     - errorlint
     - forbidigo
     - gochecknoinits
+    - gocognit
     - govet
     - ineffassign
+    - lll
     - makezero
     - misspell
+    - nestif
     - nilerr
     - nolintlint
     - revive
@@ -35,6 +38,7 @@ linters:
               desc: log through an injected *slog.Logger
     errcheck:
       check-type-assertions: false
+      check-blank: true
       exclude-functions:
         - (io.Closer).Close
         - (*os.File).Close
@@ -52,9 +56,17 @@ linters:
           msg: poll with a deadline, or wait on a timer and the context
         - pattern: ^(syscall|unix)\.Kill$
           msg: a process ID may be 0; use testenv.Signal
+    # .ci/lint applies these three only to new code.
+    gocognit:
+      min-complexity: 30
+    lll:
+      line-length: 140
+    nestif:
+      min-complexity: 5
+    # go vet runs the other analyzers.
     govet:
-      enable-all: true
-      disable: [fieldalignment, shadow]
+      disable-all: true
+      enable: [atomicalign, deepequalerrors, findcall, httpmux, nilness, reflectvaluecompare, sortslice, unusedwrite]
     nolintlint:
       require-explanation: true
       require-specific: true
@@ -84,6 +96,10 @@ linters:
     rules:
       - path: ^cmd/[^/]+/main\.go$
         linters: [forbidigo]
+      # Only the collector must not drop the error of a reading even into a blank.
+      - path-except: ^provision/internal/collector/
+        source: (^|\W)_(, .*| ):?=
+        linters: [errcheck]
       - path: _test\.go$
         linters: [errcheck, misspell, errorlint, depguard]
       # A test binary that doubles as the program under test has its own end.
@@ -109,3 +125,4 @@ formatters:
 issues:
   max-issues-per-linter: 0
   max-same-issues: 0
+  uniq-by-line: false
