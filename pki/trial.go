@@ -45,6 +45,7 @@ func (ca authority) try(pair Pair, want leaf, now time.Time) string {
 	config := &tls.Config{
 		MinVersion: tls.VersionTLS12, Time: func() time.Time { return at }, SessionTicketsDisabled: true,
 		Certificates: []tls.Certificate{cert}, RootCAs: ca.roots(), ClientCAs: ca.roots(), ClientAuth: tls.RequireAndVerifyClientCert,
+		CurvePreferences:     []tls.CurveID{tls.CurveP256}, // the key exchange says nothing about a certificate, and the default costs most
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &cert, nil },
 	}
 	if names := sansOf(cert.Leaf); want.role != Client && len(names) > 0 {
@@ -69,21 +70,31 @@ func (ca authority) try(pair Pair, want leaf, now time.Time) string {
 // handshake returns the objections to the certificates of both ends.
 func handshake(config *tls.Config) (ofServer, ofClient error) {
 	near, far := net.Pipe()
+	flight := flightSize(config)
 	served := make(chan error, 1)
 	go func() {
-		served <- tls.Server(wholeFlights(far), config).Handshake()
+		served <- tls.Server(wholeFlights(far, flight), config).Handshake()
 		_ = far.Close()
 	}()
-	if ofServer = tls.Client(wholeFlights(near), config).Handshake(); ofServer == nil {
+	if ofServer = tls.Client(wholeFlights(near, flight), config).Handshake(); ofServer == nil {
 		_, _ = io.Copy(io.Discard, near) // the alert of the server
 	}
 	_ = near.Close()
 	return ofServer, <-served
 }
 
+// flightSize is more than one end writes at once: its chain, the names of the CAs, which TLS limits to 64 KiB, and the rest.
+func flightSize(config *tls.Config) int {
+	size := 96 << 10
+	for _, der := range config.Certificates[0].Certificate {
+		size += len(der)
+	}
+	return size
+}
+
 // wholeFlights reads all that the other end writes at once. A pipe has no buffer, so an early alert would block both ends.
-func wholeFlights(conn net.Conn) net.Conn {
-	return bufferedConn{conn, bufio.NewReaderSize(conn, 512<<10)}
+func wholeFlights(conn net.Conn, size int) net.Conn {
+	return bufferedConn{conn, bufio.NewReaderSize(conn, size)}
 }
 
 type bufferedConn struct {

@@ -18,6 +18,7 @@ import (
 	"github.com/pkg/sftp"
 	"golang.org/x/crypto/ssh"
 
+	"muster/kvserver/test/support/tier"
 	"muster/provision/simulated"
 )
 
@@ -498,6 +499,7 @@ func TestHostConnectsFromItsAddress(t *testing.T) {
 }
 
 func TestHundredHosts(t *testing.T) {
+	tier.Slow(t)
 	o := newOperator(t)
 	begin := time.Now()
 	dir := t.TempDir()

@@ -4,12 +4,14 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"muster/kvserver/test/support/tier"
 )
 
 // Scripts wait until the inventory exists, and then append to it.
 func TestInventoryAppearsComplete(t *testing.T) {
 	dir := t.TempDir()
-	for range 500 {
+	for range tier.Sample(500) {
 		c := &Cluster{Inventory: filepath.Join(dir, "inventory.yaml")}
 		written := make(chan error, 1)
 		go func() { written <- c.writeInventory(record{Name: "practice"}) }()

@@ -16,6 +16,8 @@ import (
 	"mvdan.cc/sh/v3/expand"
 	"mvdan.cc/sh/v3/interp"
 	"mvdan.cc/sh/v3/syntax"
+
+	"muster/templates/shellword"
 )
 
 // Exit statuses of the shell itself, POSIX 2.8.2.
@@ -119,7 +121,7 @@ func commandOf(words ...string) syntax.Node {
 }
 
 // call passes commands to exec that the interpreter would run on this machine.
-func (s *userShell) call(_ context.Context, args []string) ([]string, error) {
+func (s *userShell) call(ctx context.Context, args []string) ([]string, error) {
 	switch {
 	case args[0] == "command" && len(args) > 1 && (args[1] == "-v" || args[1] == "-V"):
 		return append([]string{builtinPrefix + "command"}, args[2:]...), nil
@@ -127,8 +129,29 @@ func (s *userShell) call(_ context.Context, args []string) ([]string, error) {
 		return args[1:], nil
 	case args[0] == "umask", args[0] == "kill", args[0] == "trap" && len(args) > 1 && args[1] == "":
 		return append([]string{builtinPrefix + args[0]}, args[1:]...), nil
+	case args[0] == "read" && len(args) == 3 && args[1] == "-r" && syntax.ValidName(args[2]):
+		return quickRead(ctx, args), nil
 	}
 	return args, nil
+}
+
+// quickRead returns the assignment that IFS= read -r NAME would make, or else that command.
+func quickRead(ctx context.Context, read []string) []string {
+	hc := interp.HandlerCtx(ctx)
+	in, isFile := hc.Stdin.(*os.File)
+	if ifs := hc.Env.Get("IFS"); !isFile || !ifs.IsSet() || ifs.String() != "" {
+		return read
+	}
+	defer interruptReads(ctx, in)()
+	line, isPipe := readLine(in)
+	if !isPipe {
+		return read
+	}
+	text, isWhole := strings.CutSuffix(string(line), "\n")
+	if !isWhole {
+		return []string{"eval", read[2] + "=" + shellword.Literal(text) + "; false"}
+	}
+	return []string{"eval", read[2] + "=" + shellword.Literal(text)}
 }
 
 // builtinPrefix marks a tool that replaces a builtin of the shell.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
@@ -27,7 +28,7 @@ func metricsOf(body []byte, err error) Reading[diagnosis.Metrics] {
 		return readingOf(diagnosis.Metrics{}, err)
 	}
 	parser := expfmt.NewTextParser(model.UTF8Validation)
-	families, err := parser.TextToMetricFamilies(bytes.NewReader(body))
+	families, err := parser.TextToMetricFamilies(bytes.NewReader(usedLines(body)))
 	m := diagnosis.Metrics{Values: map[string]float64{}, Release: report.ReleaseOfMetrics(body)}
 	for _, name := range usedMetrics {
 		for _, series := range families[name].GetMetric() {
@@ -46,6 +47,21 @@ func metricsOf(body []byte, err error) Reading[diagnosis.Metrics] {
 		m.GrowthLimits = append(m.GrowthLimits, limit.String())
 	}
 	return readingOf(m, err)
+}
+
+// usedLines drops the hundreds of other series, whose parsing costs more than the rest of a reading. An answer that has none of the
+// used ones stays whole, so that the parser says what it is.
+func usedLines(body []byte) (used []byte) {
+	for line := range bytes.Lines(body) {
+		series := bytes.TrimPrefix(line, []byte("# TYPE "))
+		if end := bytes.IndexAny(series, " {"); end > 0 && slices.Contains(usedMetrics, string(series[:end])) {
+			used = append(used, line...)
+		}
+	}
+	if used == nil {
+		return body
+	}
+	return used
 }
 
 // get reads a path of the metrics port, which needs no certificate.
