@@ -92,10 +92,12 @@ clean: ## remove bin/, dist/ and .cache/
 ##@ Before a commit
 
 CHECK_ONLY ?=
+# Nearly all tests of these suites start members, so -short would only compile them.
+LONG_SUITES := ^muster/(kvserver/test/[a-z]+|provision/test/(simulated|controlplane)/[a-z]+)$$
 # make lint runs go vet, and make test runs the modules of the test tools.
 check: ## run the short tests; needs only Go
 	@# Nothing is installed for this target, so a missing reference program is no failure, even in CI.
-	CI= $(GO) test -short -vet=off $(TESTFLAGS) $(or $(CHECK_ONLY),./...)
+	CI= GOGC=400 $(GO) test -short -vet=off $(TESTFLAGS) $(or $(CHECK_ONLY),$$($(GO) list ./... | grep -vE '$(LONG_SUITES)'))
 
 BASE ?= main
 test-changed: ## run the tests that the changes since BASE (main) can affect
@@ -123,19 +125,12 @@ test-suites:
 SCRIPTS = $(shell git grep -lE '^.!.*\b(ba)?sh\b' -- ':!*.go' ':!*.md' ':!*.txtar' ':!*.golden' ':!*.tmpl')
 SCRIPTS += $(shell git ls-files '*.sh' ':!*/scripts/*')
 EMBEDDED = $(shell git ls-files '*/scripts/*.sh')
-# Past its limit git finds no renames, and the old lines of a moved file would count as new.
-lint: export GIT_CONFIG_PARAMETERS = 'diff.renameLimit=0'
-lint: $(LINT) $(APIDIFF) ## check the released Go API; run golangci-lint and shellcheck
+lint: $(LINT) $(APIDIFF) ## check the released Go API; run go vet, golangci-lint and shellcheck
 	.ci/apidiff $(abspath $(APIDIFF)) $(RELEASED)
 	$(GO) vet -tags clients,grpcnotrace ./...
-	for module in $(TESTED_MODULES); do $(GO) -C $$module vet ./...; done
-	$(LINT) run ./...
-	$(LINT) run --config .ci/collector.yml ./provision/internal/collector
-	$(LINT) run --build-tags clients,grpcnotrace ./kvserver/test/otherclients
-	for module in $(MODULES); do (cd $$module && $(abspath $(LINT)) run --build-tags grpcnotrace,simulation ./...) || exit; done
-	for module in . $(MODULES); do \
-	  (cd $$module && $(abspath $(LINT)) run --config $(abspath .ci/new-code.yml) --build-tags clients,grpcnotrace,simulation ./...) || exit; \
-	done
+	for module in $(MODULES); do $(GO) -C $$module vet -tags grpcnotrace,simulation ./...; done
+	.ci/lint $(abspath $(LINT)) clients,grpcnotrace .
+	.ci/lint $(abspath $(LINT)) grpcnotrace,simulation $(MODULES)
 	examples/lab/require shellcheck:shellcheck
 	shellcheck -x -P examples/lab $(sort $(SCRIPTS))
 	shellcheck --shell sh $(EMBEDDED)

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"muster/kvserver/test/support/tier"
 )
 
 // TestKilledAnywhere ends a run after each step that reaches the disk. The
@@ -28,7 +30,8 @@ func TestKilledAnywhere(t *testing.T) {
 		t.Fatalf("%d steps, want %d: %v", len(steps), want, steps)
 	}
 	killed := errors.New("killed")
-	for kill, step := range steps {
+	for kill := 0; kill < len(steps); kill += tier.Stride() {
+		step := steps[kill]
 		t.Run(step, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "pki")
 			n := 0

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"muster/kvserver/test/support/tier"
 )
 
 // rotate takes a rotation from wherever it is to its end, as certs rotate-ca
@@ -139,7 +141,8 @@ func TestRotationKilledAnywhere(t *testing.T) {
 	}
 	must(t, rotate(t, count, spec))
 	killed := errors.New("killed")
-	for kill, step := range steps {
+	for kill := 0; kill < len(steps); kill += tier.Stride() {
+		step := steps[kill]
 		if testing.Short() && kill%4 != 0 {
 			continue
 		}

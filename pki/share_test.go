@@ -21,6 +21,8 @@ import (
 
 	"filippo.io/age"
 	"golang.org/x/crypto/ssh"
+
+	"muster/kvserver/test/support/tier"
 )
 
 // person is a public key and the file with its private key.
@@ -141,6 +143,7 @@ func TestSharedDirectoryNeverHasAPlainKey(t *testing.T) {
 }
 
 func TestShareKilledAnywhere(t *testing.T) {
+	tier.Slow(t)
 	alice, bob, carol := agePerson(t), agePerson(t), agePerson(t)
 	plain := usedDirectory(t)
 	want := keysOf(t, Open(plain, Keys{}))

@@ -19,6 +19,7 @@ import (
 
 // TestAlerts has promtool judge the alert rules.
 func TestAlerts(t *testing.T) {
+	tier.Slow(t)
 	tier.Need(t, "promtool")
 	for _, args := range [][]string{{"check", "rules", "alerts.yml"}, {"test", "rules", "testdata/alerts.test.yml", "testdata/alerts-days.test.yml"}} {
 		if output, err := exec.Command("promtool", args...).CombinedOutput(); err != nil {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"muster/kvserver/test/support/randomtest"
+	"muster/kvserver/test/support/tier"
 	"muster/provision/internal/diagnosis"
 )
 
@@ -157,12 +158,13 @@ func permissionsWithFailedReadings(t *testing.T) {
 	for _, c := range decisions() {
 		check(c.name, c.seen, c.op)
 	}
-	for i, line := range linesOf(t, accidentsFile) {
-		e := decode(t, line).Evidence
+	accidents := linesOf(t, accidentsFile)
+	for i := 0; i < len(accidents); i += tier.Stride() {
+		e := decode(t, accidents[i]).Evidence
 		check(fmt.Sprint("accident ", i+1), e, everyOperation(e)...)
 	}
 	for action := range diagnosis.Actions {
-		if !refusedOnce[action] {
+		if !refusedOnce[action] && !testing.Short() {
 			t.Errorf("no case refuses the action %d", action)
 		}
 	}
@@ -171,8 +173,9 @@ func permissionsWithFailedReadings(t *testing.T) {
 func adviceWithFailedReadings(t *testing.T) {
 	random := rand.New(rand.NewPCG(randomtest.Seed(t), 0))
 	const pairs = 40
-	for i, line := range linesOf(t, accidentsFile) {
-		e := decode(t, line).Evidence
+	accidents := linesOf(t, accidentsFile)
+	for i := 0; i < len(accidents); i += tier.Stride() {
+		e := decode(t, accidents[i]).Evidence
 		readings := failingOf(e)
 		names := readings.names()
 		var cases [][]string

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"muster/kvserver/report"
+	"muster/kvserver/test/support/tier"
 	"muster/provision/archive"
 	"muster/provision/base/reading"
 	"muster/provision/snapshot"
@@ -44,7 +45,7 @@ func moments(r *rand.Rand) []moment {
 }
 
 func TestDecisionNamesEveryLoss(t *testing.T) {
-	for seed := range uint64(5000) {
+	for seed := range tier.Sample(uint64(5000)) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		all, truth := moments(r), map[string]moment{}
 		place := func(name string) report.Lineage {
@@ -96,7 +97,7 @@ func TestDecisionNamesEveryLoss(t *testing.T) {
 
 // Neither a snapshot nor a backup whose head is late has an exact position.
 func TestDecisionNamesEveryLossBetweenBackups(t *testing.T) {
-	for seed := range uint64(2000) {
+	for seed := range tier.Sample(uint64(2000)) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		truth := map[string]int64{"a": 2 + r.Int64N(9), "c1": 2 + r.Int64N(9), "s.db": 2 + r.Int64N(9)}
 		o := healthy(1)

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"muster/kvserver/test/support/randomtest"
+	"muster/kvserver/test/support/tier"
 )
 
 const (
@@ -182,7 +183,7 @@ func overtimeOfTick(b *Budget) time.Duration {
 // The same limits hold whether the other connections ask for 5 responses each or for 300.
 func TestQuickConnectionsBesideOthers(t *testing.T) {
 	random := randomtest.New(t)
-	for range 6 {
+	for range tier.Sample(6) {
 		seed := random.Uint64()
 		for _, requests := range []int{5, 300} {
 			synctest.Test(t, func(t *testing.T) { simulate(t, rand.New(rand.NewPCG(seed, 0)), requests) })

@@ -27,6 +27,7 @@ import (
 	"muster/kvserver/internal/base/intake"
 	"muster/kvserver/internal/metrics"
 	"muster/kvserver/internal/network/rpcserver"
+	"muster/kvserver/test/support/tier"
 )
 
 var (
@@ -332,7 +333,7 @@ func (c *comparison) counters(s *side) map[string]float64 {
 // After each random step both fronts run until all their goroutines are blocked. Then each request
 // must have received the same bytes and the same status, so a request that one front delays differs.
 func TestSameAsGRPC(t *testing.T) {
-	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
+	for seed := *firstSeed; seed < *firstSeed+tier.Sample(*seeds); seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := &comparison{Rand: rand.New(rand.NewPCG(seed, 0)), t: t, reference: newSide(t, false), own: newSide(t, true), deadlines: seed%2 == 0}

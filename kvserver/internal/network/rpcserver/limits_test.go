@@ -16,6 +16,7 @@ import (
 	"golang.org/x/net/http2/hpack"
 
 	"muster/kvserver/internal/network/rpcserver"
+	"muster/kvserver/test/support/tier"
 )
 
 // rawClient sends single frames.
@@ -90,6 +91,7 @@ func (c *rawClient) send(message []byte) error {
 
 // A client that opens and cancels requests all the time is disconnected before too many of them run.
 func TestRapidResets(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	const allowed = 1100
 	release := make(chan struct{})

@@ -25,6 +25,7 @@ import (
 
 	"muster/kvserver/internal/base/intake"
 	"muster/kvserver/internal/network/rpcserver"
+	"muster/kvserver/test/support/tier"
 	"muster/kvserver/test/support/wait"
 )
 
@@ -237,7 +238,7 @@ func TestManyRequests(t *testing.T) {
 			clients.Go(func() {
 				client := pb.NewKVClient(conn)
 				random := rand.New(rand.NewPCG(uint64(c), uint64(part)))
-				for i := range 200 {
+				for i := range tier.Sample(200) {
 					key := fmt.Sprint(c, "/", part, "/", i)
 					value := strings.Repeat("x", random.IntN(1<<random.IntN(17)))
 					ctx, cancel := context.WithCancel(t.Context())

@@ -17,6 +17,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"muster/kvserver/disk"
+	"muster/kvserver/test/support/tier"
 )
 
 const incomingDir = "data/incoming"
@@ -236,6 +237,7 @@ func TestInstallBesideReads(t *testing.T) {
 // installation makes. What is left must open as the new state, or as the old one
 // with a checkpoint that can be installed again.
 func TestInstallCrash(t *testing.T) {
+	tier.Slow(t)
 	mem := vfs.NewCrashableMem()
 	m := openMem(t, mem)
 	putAll(t, m, 1, "old", 10)
@@ -310,6 +312,7 @@ func TestInstallCrash(t *testing.T) {
 // survive all such failures. The machine must go on with the old state, or
 // have the new one, and say which.
 func TestInstallFailure(t *testing.T) {
+	tier.Slow(t)
 	failed := 0
 	for at := int32(0); ; at++ {
 		mem := vfs.NewMem()

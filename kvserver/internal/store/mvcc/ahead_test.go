@@ -9,6 +9,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"muster/kvserver/test/support/tier"
 )
 
 // deleteAll begins a step that deletes 100 keys, most of them ahead.
@@ -88,7 +90,7 @@ func TestLimitOfAStepIncludesWhatIsAhead(t *testing.T) {
 	defer closeStore(t, s)
 	fillWith(t, s, "k", 100, 10)
 	refused := 0
-	for s.stepBytes = 4000; s.stepBytes < 5000; s.stepBytes++ {
+	for s.stepBytes = 4000; s.stepBytes < 5000; s.stepBytes += tier.Stride() {
 		var results []string
 		for _, s.aheadAfter = range []int64{10, aheadAfter} {
 			w := s.NewWriter()

@@ -8,11 +8,14 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"muster/kvserver/test/support/tier"
 )
 
 // TestPurgeContinuesAfterACrash copies the store while old versions are removed, between two commits of
 // one step. In the copy, as after a crash, the removal must end with the same result.
 func TestPurgeContinuesAfterACrash(t *testing.T) {
+	tier.Slow(t)
 	const keys, changes = 2 * ctxCheckInterval, 6000 // so that the step commits before a pause
 	fs := vfs.NewMem()
 	s := openStore(t, fs)

@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"muster/kvserver/internal/store/machine"
+	"muster/kvserver/test/support/tier"
 )
 
 func TestPresent(t *testing.T) {
@@ -355,6 +356,7 @@ func TestPreviousOfLargeValues(t *testing.T) {
 
 // The events of a very large deletion are not recorded, but read from the history.
 func TestVeryLargeDeletion(t *testing.T) {
+	tier.Slow(t)
 	const keys = 60_000
 	b := newBed(t, Options{})
 	puts := make([]string, keys)

@@ -15,6 +15,22 @@ func Slow(t testing.TB) {
 	}
 }
 
+// Sample returns the number of seeds or cases that a test tries: all, or a tenth of them with -short.
+func Sample[N ~int | ~uint64](all N) N {
+	if testing.Short() {
+		return max(1, all/10)
+	}
+	return all
+}
+
+// Stride returns the step of a loop over all cases: 1, or with -short a prime, which meets each kind of case in turn.
+func Stride() int {
+	if testing.Short() {
+		return 7
+	}
+	return 1
+}
+
 // Missing skips a test that lacks a program, a right or a feature of the kernel. In CI the test fails.
 func Missing(t testing.TB, format string, args ...any) {
 	t.Helper()

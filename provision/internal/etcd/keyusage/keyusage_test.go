@@ -8,6 +8,8 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"muster/kvserver/test/support/tier"
 )
 
 func TestIncompleteListIsAnError(t *testing.T) {
@@ -30,6 +32,7 @@ func TestIncompleteListIsAnError(t *testing.T) {
 }
 
 func TestEveryKeyIsAGroupAndIsWritten(t *testing.T) {
+	tier.Slow(t)
 	const keys = 3 * mostWritten
 	s, w := newSizes(Options{Keys: 1}), newWrites(Options{Keys: 1})
 	w.window = time.Second

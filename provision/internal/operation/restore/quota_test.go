@@ -9,9 +9,12 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/backend"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"go.uber.org/zap"
+
+	"muster/kvserver/test/support/tier"
 )
 
 func TestDefragmentedSizeIsThatOfEtcd(t *testing.T) {
+	tier.Slow(t)
 	for _, valueBytes := range []int{100, 1500, 2100, 30_000} {
 		path := filepath.Join(t.TempDir(), "db")
 		be := backend.NewDefaultBackend(zap.NewNop(), path)

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"muster/kvserver/test/support/tier"
 	"muster/provision/archive"
 )
 
@@ -22,6 +23,7 @@ func TestPlatformOf(t *testing.T) {
 
 // With several clusters, muster starts other processes while it writes the program.
 func TestProgramRunsWhileOtherProcessesStart(t *testing.T) {
+	tier.Slow(t)
 	ctx, stop := context.WithCancel(t.Context())
 	var others sync.WaitGroup
 	defer others.Wait()

@@ -26,7 +26,7 @@ func TestSelection(t *testing.T) {
 	const (
 		lab       = " provision/test/realhosts/lab"
 		chaos     = " kvserver/test/chaos"
-		installer = " provision cmd/muster/test provision/test/simulated/drill provision/test/simulated/released" + lab
+		installer = " provision cmd/muster/test provision/test/simulated/drill" + lab
 		server    = " kvserver kvserver/internal/store/mvcc kvserver/internal/replica kvserver/test/faults" + chaos
 	)
 	all := mustReadSuites(t)

@@ -12,10 +12,12 @@ import (
 	"github.com/hashicorp/raft"
 
 	"muster/kvserver/test/support/randomtest"
+	"muster/kvserver/test/support/tier"
 )
 
 // Each place of a sealed file gets one kind of damage. raft must get the right entry, or hear of the damage.
 func TestDamageAtEveryPlaceOfASealedFile(t *testing.T) {
+	tier.Slow(t)
 	l, random := newSmallLog(t), randomtest.New(t)
 	files, _ := filepath.Glob(filepath.Join(l.dir, "*.wal"))
 	whole, err := os.ReadFile(files[0])

@@ -19,6 +19,7 @@ import (
 	"muster/kvserver/disk"
 	"muster/kvserver/internal/replica/internal/raftlog/walrepair"
 	"muster/kvserver/test/support/randomtest"
+	"muster/kvserver/test/support/tier"
 )
 
 // writtenLog is a log of one segment.
@@ -181,7 +182,7 @@ func TestTornWriteHealsInAnyOrder(t *testing.T) {
 func TestTornWriteEndsLikeAWholeOne(t *testing.T) {
 	random := randomtest.New(t)
 	other := writeLog(t, slices.Repeat([][][]byte{{noise(random, 40)}}, 3))
-	for before := 0; before < 300; before++ {
+	for before := 0; before < 300; before += tier.Stride() {
 		value := slices.Concat(bytes.Repeat([]byte{'v'}, before), other.content[:other.ends[3]], bytes.Repeat([]byte{'v'}, 512))
 		l := writeLog(t, [][][]byte{{[]byte("a")}, {[]byte("b")}, {[]byte("c")}, {value}})
 		clear(l.content[512:])
