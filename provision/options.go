@@ -44,6 +44,10 @@ type Options struct {
 	// whenever a member that loads its data shows progress. It defaults to
 	// DefaultReadyTimeout or StackedReadyTimeout, by the cluster's topology.
 	ReadyTimeout time.Duration
+	// LockTimeout is how long an operation waits for another one that has locked a host.
+	LockTimeout time.Duration
+	// Reason is kept in the record of the operation on the hosts, such as a commit or a ticket. They keep its first 500 bytes.
+	Reason string
 	// Confirm is shown the plan of an Apply that has something to do and says
 	// whether to go on. Meanwhile nothing is locked. Nil to go on.
 	Confirm func(context.Context, *plan.Plan) (bool, error)

@@ -32,6 +32,8 @@ func beginWithoutKeys(operation string, cluster *inventory.Cluster, o Options) (
 func beginWith(store *pki.Store, operation string, cluster *inventory.Cluster, o Options) (*converge.State, error) {
 	r := &engine.Run{Operation: operation, Cluster: cluster, Reporter: o.Reporter, Log: o.Log, Concurrency: o.Concurrency}
 	r.Explain = explainer(r)
+	r.LockTimeout = o.LockTimeout
+	r.Reason = o.Reason
 	if o.Fleet != nil {
 		r.Dialer = o.Fleet.dialer
 		return o.accepting(converge.New(r, store, o.Fleet.programs, o.readyTimeout(cluster)))

@@ -19,6 +19,8 @@ type Operation struct {
 	// Result is "ok", "failed", "interrupted", "incomplete" if it has left out a host, or
 	// "unfinished" if it is still running or was killed.
 	Result string `json:"result"`
+	// Reason is Options.Reason of that run.
+	Reason string `json:"reason,omitempty"`
 }
 
 // Text names the operation beside a problem.
@@ -45,7 +47,7 @@ func operationsOn(hosts []*engine.Host) (operations []Operation) {
 		records = append(records, h.Facts.Operations...)
 	}
 	for _, o := range actual.LastOperations(records) {
-		operations = append(operations, Operation{o.Time, o.Command, o.User, o.Machine, o.Release, o.Result})
+		operations = append(operations, Operation{o.Time, o.Command, o.User, o.Machine, o.Release, o.Result, o.Reason})
 	}
 	return operations
 }

@@ -92,6 +92,12 @@ func flagsOf(hosts int) map[string]string {
 // startFleet starts simulated hosts and writes all inventories to one file.
 func startFleet(t *testing.T, hosts, inventories int) string {
 	t.Helper()
+	file, _ := startFleetHosts(t, hosts, inventories)
+	return file
+}
+
+func startFleetHosts(t *testing.T, hosts, inventories int) (file string, clusters []*simulated.Cluster) {
+	t.Helper()
 	dir := t.TempDir()
 	var all bytes.Buffer
 	enc := yaml.NewEncoder(&all)
@@ -111,6 +117,7 @@ func startFleet(t *testing.T, hosts, inventories int) string {
 				t.Error(err)
 			}
 		})
+		clusters = append(clusters, c)
 		text, err := os.ReadFile(c.Inventory)
 		if err != nil {
 			t.Fatal(err)
@@ -125,11 +132,11 @@ func startFleet(t *testing.T, hosts, inventories int) string {
 			t.Fatal(err)
 		}
 	}
-	file := filepath.Join(dir, "fleet.yaml")
+	file = filepath.Join(dir, "fleet.yaml")
 	if err := errors.Join(enc.Close(), os.WriteFile(file, all.Bytes(), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	return file
+	return file, clusters
 }
 
 // jsonEvent has the fields that the tests read from a line of --events or --output json.
@@ -154,6 +161,7 @@ type measured struct {
 func (w *workstation) measure(t *testing.T, file string, results int, args ...string) measured {
 	t.Helper()
 	if args[0] == "apply" {
+		args = append(args, "--parallel", strconv.Itoa(results))
 		args = append(args, "--timeout", "10m") // the first election alone waits for the election timeout
 	}
 	if *fleetRound > 0 && args[0] == "apply" {

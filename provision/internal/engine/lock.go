@@ -38,10 +38,25 @@ const lockBeat = 10 * time.Second
 // together continues. Hosts without root access are left to the checks that follow.
 func (r *Run) Lock(ctx context.Context) error {
 	who, id := holder(r.Operation), rand.Text()
-	if err := r.Hosts[0].takeLock(ctx, who, id); err != nil {
+	deadline := time.Now().Add(r.LockTimeout)
+	if err := r.Hosts[0].awaitLock(ctx, who, id, deadline); err != nil {
 		return OnHost(r.Hosts[0].Name, err)
 	}
-	return r.On(r.Hosts, func(h *Host) error { return h.takeLock(ctx, who, id) })
+	return r.On(r.Hosts, func(h *Host) error { return h.awaitLock(ctx, who, id, deadline) })
+}
+
+// awaitLock needs no pause between its attempts, because each waits three seconds on the host.
+func (h *Host) awaitLock(ctx context.Context, who, id string, deadline time.Time) error {
+	for isFirst := true; ; isFirst = false {
+		err := h.takeLock(ctx, who, id)
+		locked, isLocked := errors.AsType[*lockedError](err)
+		if !isLocked || time.Now().After(deadline) {
+			return err
+		}
+		if isFirst {
+			h.run.Report(Note, "lock", h.Name, "waiting for the lock of "+locked.by)
+		}
+	}
 }
 
 // holder describes this run to a second one.
@@ -149,7 +164,7 @@ type lockedError struct{ host, by string }
 func (e *lockedError) Error() string { return fmt.Sprintf("%s: %v: %s", e.host, ErrLocked, e.by) }
 func (e *lockedError) Unwrap() error { return ErrLocked }
 func (e *lockedError) Hint() string {
-	return "wait until that command ends, or stop it; the lock is released when its SSH connection closes"
+	return "wait until that command ends, as --lock-timeout 10m does, or stop it; the lock is released when its SSH connection closes"
 }
 
 // Holder returns who holds the lock of a host; empty for nobody.

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,6 +16,9 @@ import (
 
 // recordLimit is how long a host with a hanging disk can delay an operation by its record.
 const recordLimit = 5 * time.Second
+
+// longestReason keeps the records small, which each status reads. A pipeline must not fail for the long message of a commit.
+const longestReason = 500
 
 // record is what a run leaves on the hosts about itself.
 type record struct {
@@ -30,6 +34,7 @@ func (r *Run) recorded() actual.Operation {
 		r.record.operation = actual.Operation{
 			ID: rand.Text()[:12], Time: time.Now().UTC(), Command: r.Operation, User: user, Machine: machine,
 			Release: report.Release(), Result: actual.Unfinished,
+			Reason: strings.ToValidUTF8(r.Reason[:min(len(r.Reason), longestReason)], ""),
 		}
 	})
 	return r.record.operation

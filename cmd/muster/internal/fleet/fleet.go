@@ -1,4 +1,4 @@
-// Package fleet runs a command on several clusters in parallel, and keeps their output apart.
+// Package fleet runs a command on several clusters, all at once or as a rollout, and keeps their output apart.
 package fleet
 
 import (
@@ -45,10 +45,13 @@ type Fleet struct {
 	shared    *provision.Fleet
 }
 
-// Open returns a Fleet of some clusters, which share their bastions until Close.
+// Open returns a Fleet of some clusters, which share their bastions until Close. It prints the problems of invalid files.
 func (r *Runner) Open(ctx context.Context, flags operation.Flags, clusters []*inventory.Cluster) (*Fleet, error) {
 	f := &Fleet{Clusters: clusters, Say: r.own.IO.LockedErr(), io: r.own.IO, inventory: r.inventory, runner: r.own.Runner, flags: flags}
 	f.Reporter = progress.Only(f.Say, progress.IsTrouble)
+	for _, file := range r.inventory.Invalid {
+		fmt.Fprintln(f.Say, file.Problems)
+	}
 	var err error
 	f.shared, err = provision.NewFleet(f.runner.Options(ctx, flags, f.runner.Progress.Lines(f.Say)))
 	return f, err
@@ -93,54 +96,73 @@ func (f *Fleet) FailureText(c *inventory.Cluster, err error) output.Text {
 	}
 }
 
-// Names returns the names of the clusters that failed.
-func (f *Fleet) Names(failed []error) []string {
-	names := []string{}
-	for i, err := range failed {
-		if err != nil {
-			names = append(names, f.Clusters[i].Name)
-		}
+// InvalidVerdict is the verdict of an invalid file, which counts as one failed cluster.
+const InvalidVerdict = "FAILED: the inventory is invalid"
+
+// InvalidFiles returns the names of the inventories that were left out.
+func (f *Fleet) InvalidFiles() (names []string) {
+	for _, file := range f.inventory.Invalid {
+		names = append(names, file.Name)
 	}
 	return names
 }
 
 // Failure returns an error if any of the clusters failed.
 func (f *Fleet) Failure(ctx context.Context, failed []error) error {
-	return f.errorOf(ctx, "failed", failed)
+	return f.failureOf(ctx, "failed", f.names(failed)).orNil()
 }
 
 // Unhealthy is Failure for status.
 func (f *Fleet) Unhealthy(ctx context.Context, failed []error) error {
-	return f.errorOf(ctx, "not healthy", failed)
+	return f.failureOf(ctx, "not healthy", f.names(failed)).orNil()
 }
 
-func (f *Fleet) errorOf(ctx context.Context, what string, failed []error) error {
-	if names := f.Names(failed); len(names) > 0 {
-		return errortext.Answered(&failedClusters{ctx.Err(), what, names, len(f.Clusters)})
+func (f *Fleet) names(failed []error) (names []string) {
+	for i, err := range failed {
+		if err != nil {
+			names = append(names, f.Clusters[i].Name)
+		}
 	}
-	return nil
+	return append(names, f.InvalidFiles()...)
+}
+
+func (f *Fleet) failureOf(ctx context.Context, what string, names []string) *failedClusters {
+	if len(names) == 0 {
+		return nil
+	}
+	const few = 10
+	failure := &failedClusters{
+		interrupted: ctx.Err(), what: what, names: names, of: len(f.Clusters) + len(f.inventory.Invalid),
+		fix: "correct the errors above and run the same command again",
+	}
+	if len(names) <= few && len(f.inventory.Invalid) == 0 {
+		failure.fix += " with --cluster " + strings.Join(names, ",")
+	}
+	return failure
 }
 
 // failedClusters names the clusters for which an operation failed. The error of each
 // was printed before.
 type failedClusters struct {
-	interrupted error // the error of the context, if any
-	what        string
-	names       []string
-	of          int
+	interrupted  error // the error of the context, if any
+	what         string
+	names        []string
+	of           int
+	stopped, fix string
+}
+
+func (e *failedClusters) orNil() error {
+	if e == nil {
+		return nil
+	}
+	return errortext.Answered(e)
 }
 
 func (e *failedClusters) Error() string {
-	return fmt.Sprintf("%d of %d clusters %s: %s", len(e.names), e.of, e.what, strings.Join(e.names, ", "))
+	return fmt.Sprintf("%d of %d clusters %s: %s%s", len(e.names), e.of, e.what, strings.Join(e.names, ", "), e.stopped)
 }
 
 func (e *failedClusters) Unwrap() error { return e.interrupted }
 
-// Hint says how to retry only these clusters.
-func (e *failedClusters) Hint() string {
-	const few = 10
-	if len(e.names) > few {
-		return "correct the errors above and run the same command again"
-	}
-	return "correct the errors above and run the same command again with --cluster " + strings.Join(e.names, ",")
-}
+// Hint says how to retry.
+func (e *failedClusters) Hint() string { return e.fix }

@@ -17,7 +17,7 @@ import (
 // Routine is a command that asks no question, and so can run on several clusters at once.
 type Routine struct {
 	Flags operation.Flags
-	// Options are those of inventories.Loader.LoadAll.
+	// Options are those of inventories.Loader.LoadFleet.
 	Options []inventory.Option
 	// ForOne names an argument or a flag that fits only one cluster, if it was given.
 	ForOne string
@@ -40,14 +40,14 @@ type clusterResult struct {
 // Run runs a routine on the selected clusters. With several, it prints the output of each
 // when that is complete, and last one verdict for each.
 func (r *Runner) Run(ctx context.Context, routine Routine) error {
-	clusters, err := r.inventory.LoadAll(routine.Options...)
+	clusters, isFleet, err := r.inventory.LoadFleet(routine.Options...)
 	switch {
 	case err != nil:
 		return err
-	case len(clusters) == 1:
+	case !isFleet:
 		return routine.Run(ctx, &r.own, clusters[0])
 	case routine.ForOne != "":
-		return usage.Error(fmt.Errorf("%s is for one cluster, but the inventory has %d", routine.ForOne, len(clusters)),
+		return usage.Error(fmt.Errorf("%s is for one cluster, but the inventory has %d", routine.ForOne, len(clusters)+len(r.inventory.Invalid)),
 			"choose one, for example --cluster "+clusters[0].Name)
 	}
 	f, err := r.Open(ctx, routine.Flags, clusters)
@@ -76,6 +76,9 @@ func (r *Runner) Run(ctx context.Context, routine Routine) error {
 			results[i].Verdict += ", but " + reservations[i]
 		}
 	}
+	for _, name := range f.InvalidFiles() {
+		results = append(results, clusterResult{Cluster: name, Verdict: InvalidVerdict})
+	}
 	if routine.Flags.Quiet {
 		results = slices.DeleteFunc(results, func(one clusterResult) bool { return one.OK && one.Result == nil })
 	}
@@ -87,7 +90,7 @@ func (r *Runner) Run(ctx context.Context, routine Routine) error {
 		})
 	}
 	failure := f.Failure(ctx, failed)
-	if slices.ContainsFunc(failed, usage.Is) {
+	if didNothing := !slices.ContainsFunc(failed, func(err error) bool { return !usage.Is(err) }); didNothing {
 		failure = usage.Error(failure, errortext.FinalHint(failure))
 	}
 	return errors.Join(failure, err)

@@ -30,6 +30,9 @@ type Loader struct {
 	// FindNames is provision.FindNames for the command that runs.
 	FindNames func([]*inventory.Cluster) error
 
+	// Invalid are the files that LoadFleet has left out.
+	Invalid []InvalidFile
+
 	io     *terminal.Streams
 	prompt *prompt.Prompter
 	// restoreOwners are the results of fileowner.Keep.
@@ -70,14 +73,40 @@ func SeveralClustersError(clusters []*inventory.Cluster) error {
 func (l *Loader) LoadAll(opts ...inventory.Option) ([]*inventory.Cluster, error) {
 	clusters, warnings, err := l.Read(append(opts, inventory.OptionalServer())...)
 	PrintWarnings(l.io.Err, warnings)
-	if err == nil && len(opts) == 0 && l.FindNames != nil {
-		err = l.FindNames(clusters)
+	if err != nil {
+		return clusters, err
 	}
-	if err == nil {
-		l.io.Advice = l.Completer(len(l.Selected) > 0, clusters...)
-		l.keepOwners(clusters)
+	return clusters, l.prepare(clusters, len(opts) == 0)
+}
+
+// LoadFleet is LoadAll for a command that reports each invalid file as one failed cluster. isFleet is false
+// for a single cluster without such a file.
+func (l *Loader) LoadFleet(opts ...inventory.Option) (clusters []*inventory.Cluster, isFleet bool, err error) {
+	var warnings []inventory.Warning
+	clusters, l.Invalid, warnings, err = l.source().ReadValid(l.withChecks(append(opts, inventory.OptionalServer()))...)
+	PrintWarnings(l.io.Err, warnings)
+	if err != nil {
+		return nil, false, err
 	}
-	return clusters, err
+	return clusters, len(clusters)+len(l.Invalid) > 1, l.prepare(clusters, len(opts) == 0)
+}
+
+func (l *Loader) prepare(clusters []*inventory.Cluster, logsIn bool) error {
+	if logsIn && l.FindNames != nil {
+		if err := l.FindNames(clusters); err != nil {
+			return err
+		}
+	}
+	l.io.Advice = l.Completer(len(l.Selected) > 0, clusters...)
+	l.keepOwners(clusters)
+	return nil
+}
+
+// InSelectedOrder returns clusters in the order of --cluster, or else as they are.
+func (l *Loader) InSelectedOrder(clusters []*inventory.Cluster) []*inventory.Cluster {
+	return slices.SortedStableFunc(slices.Values(clusters), func(a, b *inventory.Cluster) int {
+		return slices.Index(l.Selected, a.Name) - slices.Index(l.Selected, b.Name)
+	})
 }
 
 // keepOwners lets Close give the files of a run as root to the owner of the certificate directory.
@@ -106,11 +135,17 @@ func PrintWarnings(w io.Writer, warnings []inventory.Warning) {
 
 // Read is LoadAll without its side effects: it returns the warnings, and asks no host.
 func (l *Loader) Read(opts ...inventory.Option) ([]*inventory.Cluster, []inventory.Warning, error) {
+	return l.source().Read(l.withChecks(opts)...)
+}
+
+func (l *Loader) source() Source { return Source{Files: l.Files, Selected: l.Selected, Stdin: l.io.In} }
+
+func (l *Loader) withChecks(opts []inventory.Option) []inventory.Option {
 	opts = append(opts, inventory.CheckFlags(), inventory.CheckFiles(), inventory.OptionalStoreKeys())
 	if l.prompt.CanAskSecret() {
 		opts = append(opts, inventory.CanPrompt())
 	}
-	return Source{Files: l.Files, Selected: l.Selected, Stdin: l.io.In}.Read(opts...)
+	return opts
 }
 
 // OneFile returns the file in --file, for commands that write it.

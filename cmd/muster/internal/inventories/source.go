@@ -35,35 +35,62 @@ type Source struct {
 	Stdin    io.Reader
 }
 
-// Read returns the selected clusters, and the problems of all files together.
+// InvalidFile is an inventory with problems, beside others that have none.
+type InvalidFile struct {
+	Name     string
+	Problems inventory.Problems
+}
+
+func problemsOf(files []InvalidFile) (all inventory.Problems) {
+	for _, f := range files {
+		all = append(all, f.Problems...)
+	}
+	return all
+}
+
+// Read returns the selected clusters, and the problems of all files together. If --cluster names only clusters
+// of valid files, the other files do not count.
 func (s Source) Read(opts ...inventory.Option) ([]*inventory.Cluster, []inventory.Warning, error) {
+	clusters, invalid, warnings, err := s.ReadValid(opts...)
+	if err == nil && len(invalid) > 0 {
+		return nil, warnings, problemsOf(invalid)
+	}
+	return clusters, warnings, err
+}
+
+// ReadValid is Read for a command that goes on without the invalid files, if any cluster is left.
+func (s Source) ReadValid(opts ...inventory.Option) ([]*inventory.Cluster, []InvalidFile, []inventory.Warning, error) {
 	files, err := s.inventoryFiles()
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	var all []*inventory.Cluster
 	var warnings []inventory.Warning
-	var problems inventory.Problems
+	var invalid []InvalidFile
 	for _, name := range files {
 		clusters, w, err := s.readInventory(name, opts...)
-		var found inventory.Problems
-		if err != nil && !errors.As(err, &found) {
-			return nil, warnings, err
+		if problems, ok := errors.AsType[inventory.Problems](err); ok {
+			invalid = append(invalid, InvalidFile{name, problems})
+		} else if err != nil {
+			return nil, nil, warnings, err
 		}
-		all, warnings, problems = append(all, clusters...), append(warnings, w...), append(problems, found...)
+		all, warnings = append(all, clusters...), append(warnings, w...)
 	}
-	if len(problems) == 0 {
-		errors.As(inventory.Together(all), &problems)
-	}
-	if len(problems) > 0 {
-		return nil, warnings, problems
-	}
+	conflicts := inventory.Together(all)
 	all, err = s.selectClusters(all)
+	switch {
+	case len(invalid) > 0 && (len(all) == 0 || conflicts != nil): // a cluster that is not found may be in such a file
+		return nil, nil, warnings, problemsOf(invalid)
+	case conflicts != nil:
+		return nil, nil, warnings, conflicts
+	case len(s.Selected) > 0:
+		invalid = nil
+	}
 	provision.RecallNames(all)
-	if isDirectory := !slices.Contains(s.Files, files[0]); err == nil && (len(all) > 1 || isDirectory) {
+	if isDirectory := !slices.Contains(s.Files, files[0]); err == nil && (len(all)+len(invalid) > 1 || isDirectory) {
 		err = s.bind(all)
 	}
-	return all, warnings, err
+	return all, invalid, warnings, err
 }
 
 // bind tells the clusters how they were named. A job could not read standard input again.

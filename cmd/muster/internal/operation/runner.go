@@ -3,6 +3,7 @@
 package operation
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -32,6 +33,8 @@ type Runner struct {
 	// Log is set by OpenLog.
 	Log            *slog.Logger
 	ConnectTimeout time.Duration
+	LockTimeout    time.Duration
+	Reason         string
 	// AwaitsBoot is set for the commands that meet new machines.
 	AwaitsBoot bool
 
@@ -101,6 +104,8 @@ func (r *Runner) Options(ctx context.Context, f Flags, reporter progress.Reporte
 		BinaryDir:      f.BinaryDir,
 		Concurrency:    f.Concurrency,
 		ReadyTimeout:   f.Timeout.Duration,
+		LockTimeout:    r.LockTimeout,
+		Reason:         cmp.Or(r.Reason, os.Getenv("MUSTER_REASON")),
 		NewCluster:     f.NewCluster,
 		AllowDowngrade: f.Downgrade,
 		Unattended:     f.Quiet,

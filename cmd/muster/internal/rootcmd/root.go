@@ -101,6 +101,10 @@ exit codes: 0 ok, 1 failed, 2 usage or invalid inventory; plan: 2 changes due`,
 		"age identity or private SSH key that decrypts the certificate directory (environment: MUSTER_CA_IDENTITY)")
 	flags.Var(cli.NewDuration(&factory.Runner.ConnectTimeout, remote.DefaultConnectTimeout), "connect-timeout",
 		"SSH connection timeout per host")
+	flags.Var(cli.NewDuration(&factory.Runner.LockTimeout, 0), "lock-timeout",
+		"how long to wait for another muster command that has locked the hosts")
+	flags.StringVar(&factory.Runner.Reason, "reason", "",
+		"text for the record of the operation, such as a commit or a ticket (environment: MUSTER_REASON)")
 	flags.BoolVar(&factory.IO.NoColor, "no-color", false, "disable colors (environment: NO_COLOR)")
 
 	addCommands(root, factory)

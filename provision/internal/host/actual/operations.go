@@ -21,6 +21,7 @@ type Operation struct {
 	Machine string    `json:"machine"`
 	Release string    `json:"release"`
 	Result  string    `json:"result"`
+	Reason  string    `json:"reason,omitempty"`
 }
 
 // Unfinished is the Result of an operation that is still running, or was killed.

@@ -224,11 +224,23 @@ func TestTwoRuns(t *testing.T) {
 	if err := l.mustFail("controller-0"); !errors.Is(err, engine.ErrLocked) {
 		t.Errorf("with an empty lock file: %v is not ErrLocked", err)
 	}
-	close(g.open)
+	// With a timeout, the second run waits. The first goes on when the second has said so.
+	l.opts.LockTimeout = 5 * time.Minute
+	l.events.reset()
+	opened := make(chan struct{})
+	go func() {
+		defer close(opened)
+		defer close(g.open)
+		for !strings.Contains(fmt.Sprint(l.events.texts(engine.Note)), "waiting for the lock") && t.Context().Err() == nil {
+			<-time.After(50 * time.Millisecond)
+		}
+	}()
+	second := l.mustApply()
+	<-opened
 	if err := <-ended; err != nil {
 		l.fatal(err)
 	}
-	if second := l.mustApply(); second.Changes != 0 {
+	if second.Changes != 0 {
 		t.Errorf("%d changes were left", second.Changes)
 	}
 }

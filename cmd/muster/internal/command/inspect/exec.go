@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/cli"
+	"muster/cmd/muster/internal/fleet"
 	"muster/cmd/muster/internal/hostname"
 	"muster/cmd/muster/internal/inventories"
 	"muster/cmd/muster/internal/operation"
@@ -40,14 +42,19 @@ type execOptions struct {
 	errors    *errortext.Printer
 	inventory *inventories.Loader
 	runner    *operation.Runner
+	fleet     *fleet.Runner
 
-	flags operation.Flags
-	exec  execFlags
+	flags    operation.Flags
+	exec     execFlags
+	strategy fleet.Strategy
 }
 
 // NewExecCommand returns the command muster exec.
 func NewExecCommand(factory *cli.Factory) *cobra.Command {
-	o := &execOptions{io: factory.IO, prompt: factory.Prompt, errors: factory.Errors, inventory: factory.Inventory, runner: factory.Runner}
+	o := &execOptions{
+		io: factory.IO, prompt: factory.Prompt, errors: factory.Errors, inventory: factory.Inventory, runner: factory.Runner,
+		fleet: factory.Fleet,
+	}
 	cmd := &cobra.Command{
 		Use:        "exec [HOST...] -- COMMAND",
 		SuggestFor: []string{"ssh", "run"},
@@ -78,7 +85,8 @@ are ready. It also waits for a scheduled reboot, and for the processes and the
 units of systemd-run that the command has left behind. It stops at the first
 failure, and prints the command for the remaining hosts. It drains no node.
 It refuses to take the last kube-apiserver that works, or its last member.
-Clusters of one file with the same pki.dir are taken together.`,
+Clusters of one file with the same pki.dir are taken together. Other clusters follow
+one at a time, and it stops at the first that fails after the command has begun.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dash := cmd.ArgsLenAtDash()
 			if dash < 0 || dash == len(args) {
@@ -101,6 +109,7 @@ Clusters of one file with the same pki.dir are taken together.`,
 	f.BoolVarP(&o.flags.Yes, "yes", "y", false, "accept a pause that cannot be avoided, as with one member or one kube-apiserver")
 	o.flags.AddOutage(f, "that writes or the Kubernetes API fail while the hosts are away")
 	o.flags.AddRisks(f)
+	o.strategy.AddTo(f)
 	f.IntVar(&o.flags.Concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
 	return cmd
 }
@@ -109,7 +118,7 @@ Clusters of one file with the same pki.dir are taken together.`,
 var errExecFailed = errortext.Answered(errors.New("the command failed"))
 
 func (o *execOptions) run(ctx context.Context, hosts []string) error {
-	if err := o.flags.Check(); err != nil {
+	if err := cmp.Or(o.flags.Check(), o.strategy.Check()); err != nil {
 		return err
 	}
 	if o.exec.rolling {

@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,6 +30,8 @@ func checkRollingFlags(cmd *cobra.Command, exec execFlags) error {
 	switch given := cmd.Flags().Changed; {
 	case !exec.rolling && given("timeout"):
 		return usage.Error(errors.New("--timeout needs --rolling"), "add --rolling; without it, exec takes all hosts at once")
+	case !exec.rolling && (given("parallel") || given("keep-going")):
+		return usage.Error(errors.New("--parallel and --keep-going need --rolling"), "add --rolling; without it, exec takes one cluster")
 	case exec.rolling && given("concurrency"):
 		return usage.Error(errors.New("--rolling takes one host at a time"), "omit --concurrency")
 	case exec.returnTimeout <= 0:
@@ -37,43 +40,62 @@ func checkRollingFlags(cmd *cobra.Command, exec execFlags) error {
 	return nil
 }
 
-// rollingClusters returns the clusters of one Kubernetes, and the names of their hosts. It replaces
-// the addresses in hosts by names.
-func (o *execOptions) rollingClusters(hosts []string) (clusters []*inventory.Cluster, names []string, err error) {
-	if clusters, err = o.inventory.LoadAll(); err != nil {
-		return nil, nil, err
-	}
-	copy(hosts, hostname.OfEach(hosts, clusters...))
+// rollingHosts returns the names of the chosen hosts of the clusters of one Kubernetes.
+func rollingHosts(clusters []*inventory.Cluster, hosts []string) ([]string, error) {
 	all := *withAPIServers(clusters[0], hosts)
 	for _, c := range clusters[1:] {
-		if !slices.Contains(clusters[0].Siblings(), c) {
-			return nil, nil, inventories.SeveralClustersError(clusters)
-		}
 		all.Hosts = slices.Concat(all.Hosts, withAPIServers(c, hosts).Hosts)
 	}
 	chosen, err := provision.Select(&all, hosts)
 	if err != nil {
-		return nil, nil, usage.Error(err, inventories.ListHosts)
+		return nil, usage.Error(err, inventories.ListHosts)
 	}
-	return clusters, inventories.HostNames(chosen), nil
+	return inventories.HostNames(chosen), nil
 }
 
 func (o *execOptions) execRolling(ctx context.Context, hosts []string) error {
-	clusters, names, err := o.rollingClusters(hosts)
+	clusters, _, err := o.inventory.LoadFleet()
 	if err != nil {
 		return err
 	}
-	if err := o.flags.CheckNames(clusters...); err != nil {
+	if err := cmp.Or(o.flags.CheckNames(clusters...), o.exec.readStdin(o.io.In)); err != nil {
 		return err
 	}
-	if err := o.exec.readStdin(o.io.In); err != nil {
-		return err
+	if groups := byKubernetes(clusters); len(groups)+len(o.inventory.Invalid) > 1 {
+		return o.execOnFleet(ctx, groups, hosts)
+	}
+	run := rollingRun{clusters: clusters, hosts: hostname.OfEach(hosts, clusters...), copied: o.newRawCopy()}
+	results, err := o.roll(ctx, run, o.runner.Options(ctx, o.flags, progress.Plain(o.io.Err)))
+	switch {
+	case err == nil:
+		return errors.Join(run.copied.problem(), o.io.Print.Document(results, nil), o.runner.Risks.CheckAtEnd(o.flags))
+	case len(results) > 0:
+		_ = o.io.Print.Document(results, nil) // the failure of the command matters more
+	}
+	return err
+}
+
+// rollingRun is the command on the hosts of one Kubernetes.
+type rollingRun struct {
+	clusters []*inventory.Cluster
+	// hosts are those of the command line.
+	hosts []string
+	// prefix stands before the name of a host in the output.
+	prefix string
+	copied *rawCopy
+}
+
+// roll returns the results of the hosts on which the command has run, also if it fails.
+func (o *execOptions) roll(ctx context.Context, run rollingRun, opts provision.Options) ([]provision.ExecResult, error) {
+	names, err := rollingHosts(run.clusters, run.hosts)
+	if err != nil {
+		return nil, err
 	}
 	var stdout, stderr lineWriter
-	cluster, width := clusters[0], longest(names)
-	how := provision.RollingOptions{Hosts: hosts, Siblings: len(clusters) > 1, ReturnTimeout: o.exec.returnTimeout}
-	copied := o.newRawCopy()
+	width := len(run.prefix) + longest(names)
+	how := provision.RollingOptions{Hosts: run.hosts, Siblings: len(run.clusters) > 1, ReturnTimeout: o.exec.returnTimeout}
 	how.Output = func(host string) (io.Writer, io.Writer) {
+		host = run.prefix + host
 		stdout.print = func(text string) {
 			_ = o.io.Print.Line(nil, func(w io.Writer) {
 				if o.exec.raw {
@@ -86,8 +108,8 @@ func (o *execOptions) execRolling(ctx context.Context, hosts []string) error {
 		stderr.print = func(text string) {
 			_ = o.io.Print.Notice(nil, func(w io.Writer) { printPrefixed(w, host, width, text) })
 		}
-		if copied != nil {
-			return copied, &stderr
+		if run.copied != nil {
+			return run.copied, &stderr
 		}
 		return &stdout, &stderr
 	}
@@ -103,22 +125,22 @@ func (o *execOptions) execRolling(ctx context.Context, hosts []string) error {
 		return o.prompt.AskYes(ctx, text+". Continue? [y/N] ")
 	}
 	results := []provision.ExecResult{}
-	opts := o.runner.Options(ctx, o.flags, progress.Plain(o.io.Err))
 	opts.Accept = o.runner.Risks.Accept(o.flags, o.prompt.Ask)
-	err = provision.ExecRolling(ctx, cluster, opts, o.exec.ExecOptions, how, func(r provision.ExecResult) {
+	err = provision.ExecRolling(ctx, run.clusters[0], opts, o.exec.ExecOptions, how, func(r provision.ExecResult) {
 		stdout.flush()
 		stderr.flush()
 		results = append(results, r)
 	})
+	return results, o.explainRolling(err)
+}
+
+// explainRolling prints the details of a failure, and gives it the command for the remaining hosts.
+func (o *execOptions) explainRolling(err error) error {
 	switch {
 	case errors.Is(err, provision.ErrDeclined):
 		return prompt.ErrDeclined
 	case errors.Is(err, prompt.ErrNoTerminal):
 		return usage.Error(errors.Unwrap(err), "run it on a terminal, or pass --yes")
-	case err == nil:
-		return errors.Join(copied.problem(), o.io.Print.Document(results, nil), o.runner.Risks.CheckAtEnd(o.flags))
-	case len(results) > 0:
-		err = errors.Join(err, o.io.Print.Document(results, nil))
 	}
 	var stopped *provision.RollingError
 	if !errors.As(err, &stopped) {

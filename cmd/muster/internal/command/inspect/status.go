@@ -100,11 +100,11 @@ func (o *statusOptions) withChecks(opts provision.Options) provision.Options {
 }
 
 func (o *statusOptions) status(ctx context.Context) error {
-	clusters, err := o.inventory.LoadAll()
+	clusters, isFleet, err := o.inventory.LoadFleet()
 	switch {
 	case err != nil:
 		return err
-	case len(clusters) > 1:
+	case isFleet:
 		return o.statusFleet(ctx, clusters)
 	}
 	cluster := clusters[0]

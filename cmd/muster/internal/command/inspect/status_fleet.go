@@ -18,7 +18,8 @@ import (
 
 func (o *statusOptions) statusFleet(ctx context.Context, clusters []*inventory.Cluster) error {
 	if o.io.Format == output.HTML {
-		return usage.Error(fmt.Errorf("--output html shows one cluster, but the inventory has %d", len(clusters)), "choose one with --cluster")
+		return usage.Error(fmt.Errorf("--output html shows one cluster, but the inventory has %d", len(clusters)+len(o.inventory.Invalid)),
+			"choose one with --cluster")
 	}
 	f, err := o.fleet.Open(ctx, o.flags, clusters)
 	if err != nil {
@@ -38,8 +39,11 @@ func (o *statusOptions) statusFleet(ctx context.Context, clusters []*inventory.C
 		}
 		return err
 	})
+	for _, name := range f.InvalidFiles() {
+		all = append(all, provision.Status{Cluster: name, Members: []provision.MemberStatus{}, Problem: "the inventory is invalid"})
+	}
 	if err := o.io.Print.Document(all, func(w io.Writer) {
-		for _, s := range all {
+		for _, s := range all[:len(clusters)] {
 			o.printStatus(w, s)
 			fmt.Fprintln(w)
 		}

@@ -99,12 +99,12 @@ func (o *healOptions) run(ctx context.Context) error {
 
 // clustersToHeal returns the clusters that allow it.
 func (o *healOptions) clustersToHeal() ([]*inventory.Cluster, error) {
-	clusters, err := o.inventory.LoadAll()
+	clusters, _, err := o.inventory.LoadFleet()
 	if err != nil {
 		return nil, err
 	}
 	allowed := slices.DeleteFunc(clusters, func(c *inventory.Cluster) bool { return !c.Heal })
-	if len(allowed) == 0 {
+	if len(allowed)+len(o.inventory.Invalid) == 0 { // an invalid file may allow it
 		return nil, provision.ErrHealOff
 	}
 	return allowed, nil
@@ -117,6 +117,10 @@ func (o *healOptions) healAll(ctx context.Context) error {
 		return err
 	}
 	var errs []error
+	for _, file := range o.inventory.Invalid {
+		fmt.Fprintln(o.io.Err, file.Problems)
+		errs = append(errs, fmt.Errorf("%s was left out, because it is invalid", file.Name))
+	}
 	for _, cluster := range clusters {
 		err := o.heal(ctx, cluster)
 		if err != nil && len(clusters) > 1 {

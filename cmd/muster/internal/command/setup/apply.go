@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,8 +31,9 @@ type applyOptions struct {
 	// plan runs instead with --dry-run.
 	plan *planOptions
 
-	flags  operation.Flags
-	dryRun bool
+	flags    operation.Flags
+	strategy fleet.Strategy
+	dryRun   bool
 }
 
 // NewApplyCommand returns the command muster apply.
@@ -75,12 +77,14 @@ inventory, and resumes a run that failed or was killed.
   - The exit code is 1 if status would report a problem afterwards.
 
 An inventory can have several clusters, one per YAML document, and --file can be
-a directory or be repeated. apply works on all clusters in parallel; a cluster
-that fails does not stop the others.`,
+a directory or be repeated. apply changes one cluster at a time, in the order of
+the files or of --cluster, and stops at the first that fails after its change has
+begun. The same command then finishes the rest.`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context()) },
 	}
 	o.flags.AddApplyFlags(cmd)
+	o.strategy.AddTo(cmd.Flags())
 	cmd.Flags().BoolVar(&o.flags.NewCluster, "new-cluster", false, newClusterUsage)
 	cmd.Flags().BoolVar(&o.flags.Downgrade, "allow-downgrade", false, cli.DowngradeUsage)
 	o.flags.AddAllowProblems(cmd)
@@ -105,10 +109,10 @@ const newClusterUsage = "create an empty cluster on hosts without data, although
 
 // applyAll applies the inventory of every cluster.
 func (o *applyOptions) applyAll(ctx context.Context) error {
-	if err := o.flags.Check(); err != nil {
+	if err := cmp.Or(o.flags.Check(), o.strategy.Check()); err != nil {
 		return err
 	}
-	clusters, err := o.inventory.LoadAll()
+	clusters, isFleet, err := o.inventory.LoadFleet()
 	if err == nil {
 		err = o.flags.CheckNames(clusters...)
 	}
@@ -118,7 +122,7 @@ func (o *applyOptions) applyAll(ctx context.Context) error {
 	case len(clusters) > 1 && len(o.flags.Risks) > 0:
 		return usage.Error(fmt.Errorf("--%s is for one cluster, but the inventory has %d", operation.RiskFlag, len(clusters)),
 			"select that cluster with --cluster")
-	case len(clusters) > 1:
+	case isFleet || isFleetFingerprint(o.flags.Approved):
 		o.runner.Progress.Brief = true
 		return o.applyFleet(ctx, clusters)
 	}

@@ -3,8 +3,8 @@ package setup
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"sync"
@@ -42,14 +42,13 @@ func (r changeCounter) Report(e provision.Event) {
 	}
 }
 
-// applyFleet applies the inventory of every cluster. It asks once for all plans,
-// and then applies exactly these.
+// applyFleet rolls out the inventory of every cluster. It asks once for all plans, and then applies exactly these.
 func (o *applyOptions) applyFleet(ctx context.Context, clusters []*inventory.Cluster) error {
 	switch {
-	case o.flags.Approved != "":
+	case o.flags.Approved != "" && !isFleetFingerprint(o.flags.Approved):
 		return usage.Error(
-			fmt.Errorf("--plan is for one cluster, but the inventory has %d", len(clusters)),
-			"choose one with --cluster, or omit --plan")
+			fmt.Errorf("--plan is for one cluster, but the inventory has %d", len(clusters)+len(o.inventory.Invalid)),
+			"choose one with --cluster, or pass the fingerprint in the last line of muster plan")
 	case o.flags.Asks() && !o.prompt.CanPrompt():
 		return apply.ErrUnconfirmed
 	}
@@ -60,45 +59,68 @@ func (o *applyOptions) applyFleet(ctx context.Context, clusters []*inventory.Clu
 	defer f.Close()
 	out := &fleetOutput{io: o.io, prompt: o.prompt, inventory: o.inventory, fleet: f}
 	begun := time.Now()
-	var plans []*plan.Plan
-	failed := make([]error, len(clusters))
-	if o.flags.Asks() {
-		if plans, failed, err = out.confirm(ctx); err != nil {
-			return err
-		}
+	plans, unplanned, err := o.approvedPlans(ctx, out)
+	if err != nil {
+		return err
 	}
 	f.Reporter = o.runner.Progress.Lines(f.Say)
-	var changes atomic.Int64
-	for i, err := range f.Each(ctx, clusters, func(ctx context.Context, c *inventory.Cluster) error {
+	var total atomic.Int64
+	rollout := f.Roll(ctx, o.strategy, "apply", func(ctx context.Context, c *inventory.Cluster) (bool, error) {
 		i := slices.Index(clusters, c)
-		if failed[i] != nil {
-			return nil //nolint:nilerr // confirm has printed the error
+		if unplanned[i] != nil { // its error is printed
+			return false, unplanned[i]
 		}
-		opts := f.OptionsFor(ctx, c)
-		if plans != nil {
-			opts.Approved = plans[i].Fingerprint()
-		} else {
-			opts.Show = func(p *plan.Plan) { out.showPlan(c, p) }
-		}
-		opts.AskKubernetes, opts.AwaitHealth, opts.Accept = true, !o.flags.AllowProblems, o.runner.Risks.Accept(o.flags, o.prompt.Ask)
-		opts.Reporter = changeCounter{&changes, opts.Reporter}
-		report, err := provision.Apply(ctx, c, opts)
-		if err != nil {
-			out.printFailure(c, err)
-			return err
-		}
-		if out.printVerified(c, report); o.flags.AllowProblems {
-			return nil
-		}
-		return errortext.Remaining(len(report.Problems()) + len(report.OutdatedLists))
-	}) {
-		failed[i] = errors.Join(failed[i], err)
+		changes, err := o.applyInFleet(ctx, out, c, plans[i])
+		total.Add(changes)
+		return changes > 0, err
+	})
+	changes, elapsed, all := int(total.Load()), time.Since(begun), len(clusters)+len(o.inventory.Invalid)
+	err = o.io.Print.Line(fleetResult{time.Now(), "fleet", all, changes, elapsed.Seconds(), rollout}, func(w io.Writer) {
+		fmt.Fprintf(w, "%d of %d clusters are verified: %s in %v\n",
+			len(rollout.Done), all, textfmt.Count(changes, "change"), elapsed.Round(10*time.Millisecond))
+		rollout.WriteText(w)
+		fmt.Fprint(w, out.kubernetesSummary())
+	})
+	return cmp.Or(f.RolloutFailure(ctx, rollout, "run the same command again"), err)
+}
+
+// approvedPlans returns the plan or the error of each cluster. With --yes, both are nil.
+func (o *applyOptions) approvedPlans(ctx context.Context, out *fleetOutput) ([]*plan.Plan, []error, error) {
+	switch clusters := out.fleet.Clusters; {
+	case o.flags.Asks():
+		return out.confirm(ctx)
+	case o.flags.Approved == "":
+		return make([]*plan.Plan, len(clusters)), make([]error, len(clusters)), nil
 	}
-	total, elapsed, names := int(changes.Load()), time.Since(begun), f.Names(failed)
-	err = o.io.Print.Line(fleetResult{time.Now(), "fleet", len(clusters), total, elapsed.Seconds(), names},
-		output.Textf("%d of %d clusters are verified: %s in %v\n%s",
-			len(clusters)-len(names), len(clusters), textfmt.Count(total, "change"), elapsed.Round(10*time.Millisecond), out.kubernetesSummary()))
-	return cmp.Or(f.Failure(ctx, failed), err)
+	plans, failed := plansOf(ctx, out.fleet)
+	for i, err := range failed {
+		if err != nil {
+			out.printFailure(out.fleet.Clusters[i], err)
+		}
+	}
+	return plans, failed, checkFleetFingerprint(o.flags.Approved, plans)
+}
+
+// applyInFleet returns the number of changes also if it fails. Without an approved plan, it takes any.
+func (o *applyOptions) applyInFleet(ctx context.Context, out *fleetOutput, c *inventory.Cluster, approved *plan.Plan) (int64, error) {
+	opts := out.fleet.OptionsFor(ctx, c)
+	if approved != nil {
+		opts.Approved = approved.Fingerprint()
+	} else {
+		opts.Show = func(p *plan.Plan) { out.showPlan(c, p) }
+	}
+	opts.AskKubernetes, opts.AwaitHealth, opts.Accept = true, !o.flags.AllowProblems, o.runner.Risks.Accept(o.flags, o.prompt.Ask)
+	var changes atomic.Int64
+	opts.Reporter = changeCounter{&changes, opts.Reporter}
+	report, err := provision.Apply(ctx, c, opts)
+	if err != nil {
+		out.printFailure(c, err)
+		return changes.Load(), err
+	}
+	if out.printVerified(c, report); !o.flags.AllowProblems {
+		err = errortext.Remaining(len(report.Problems()) + len(report.OutdatedLists))
+	}
+	return changes.Load(), err
 }
 
 // fleetResult is the last line of apply's JSON output when there are several
@@ -109,7 +131,7 @@ type fleetResult struct {
 	Clusters int       `json:"clusters"`
 	Changes  int       `json:"changes"`
 	Seconds  float64   `json:"seconds"`
-	Failed   []string  `json:"failed"` // names
+	fleet.Rollout
 }
 
 // fleetOutput prints the plans and the results of an apply on several clusters.

@@ -50,8 +50,8 @@ On a terminal it sums up what new hosts get; -o wide lists every change.
 It is read-only: it copies no file to a host, not even temporarily, takes no
 lock and creates no certificate.
 
-With several clusters it prints every plan. If one of them fails, the exit code
-is 1.
+With several clusters it prints every plan, and one fingerprint for all of them.
+If a plan fails, the exit code is 1.
 
 exit codes: 0 nothing to do, 2 changes to make, 1 the plan failed or leaves out a host`,
 		Args: cli.NoArguments,
@@ -71,14 +71,14 @@ func (o *planOptions) run(ctx context.Context) error {
 	if err := o.flags.Check(); err != nil {
 		return err
 	}
-	clusters, err := o.inventory.LoadAll()
+	clusters, isFleet, err := o.inventory.LoadFleet()
 	if err == nil {
 		err = o.flags.CheckNames(clusters...)
 	}
 	switch {
 	case err != nil:
 		return err
-	case len(clusters) > 1:
+	case isFleet:
 		return o.planFleet(ctx, clusters)
 	}
 	cluster := clusters[0]

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"muster/cmd/muster/internal/fleet"
 	"muster/cmd/muster/internal/inventories"
@@ -39,7 +40,9 @@ func plansOf(ctx context.Context, f *fleet.Fleet) ([]*plan.Plan, []error) {
 	plans := make([]*plan.Plan, len(f.Clusters))
 	failed := f.Each(ctx, f.Clusters, func(ctx context.Context, c *inventory.Cluster) error {
 		p, err := provision.Plan(ctx, c, f.OptionsFor(ctx, c))
-		plans[slices.Index(f.Clusters, c)] = p
+		if err == nil {
+			plans[slices.Index(f.Clusters, c)] = p
+		}
 		return err
 	})
 	return plans, failed
@@ -48,6 +51,8 @@ func plansOf(ctx context.Context, f *fleet.Fleet) ([]*plan.Plan, []error) {
 // fleetPlan is the plan of one of several clusters in JSON.
 type fleetPlan struct {
 	*planJSON
+	// FleetFingerprint covers the plans of all clusters.
+	FleetFingerprint string `json:"fleetFingerprint,omitempty"`
 	// Failed and Error replace the plan if it failed.
 	Failed string `json:"failed,omitempty"` // the name of the cluster
 	Error  string `json:"error,omitempty"`
@@ -55,7 +60,7 @@ type fleetPlan struct {
 
 // printPlans prints the text of each plan, or one list of all plans.
 func (o *planOptions) printPlans(f *fleet.Fleet, plans []*plan.Plan, failed []error) error {
-	list := make([]fleetPlan, len(plans))
+	list, fingerprint := make([]fleetPlan, len(plans)), fleetFingerprint(plans)
 	for i, p := range plans {
 		c := f.Clusters[i]
 		if failed[i] != nil {
@@ -63,7 +68,7 @@ func (o *planOptions) printPlans(f *fleet.Fleet, plans []*plan.Plan, failed []er
 			_ = o.io.Print.Notice(nil, f.FailureText(c, failed[i]))
 			continue
 		}
-		list[i] = fleetPlan{planJSON: &planJSON{p, p.Fingerprint()}}
+		list[i] = fleetPlan{planJSON: &planJSON{p, p.Fingerprint()}, FleetFingerprint: fingerprint}
 		if err := o.io.Print.Line(nil, func(w io.Writer) {
 			fmt.Fprintf(w, "cluster %s: %s\n", p.Cluster, p.Summary())
 			if !p.Empty() {
@@ -75,5 +80,23 @@ func (o *planOptions) printPlans(f *fleet.Fleet, plans []*plan.Plan, failed []er
 			return err
 		}
 	}
-	return o.io.Print.Document(list, nil)
+	for _, name := range f.InvalidFiles() {
+		list = append(list, fleetPlan{Failed: name, Error: "the inventory is invalid"})
+	}
+	return o.io.Print.Document(list, func(w io.Writer) {
+		if fingerprint == "" {
+			return
+		}
+		var risky []string
+		for _, p := range plans {
+			if p != nil && len(p.Risks) > 0 {
+				risky = append(risky, p.Cluster)
+			}
+		}
+		if len(risky) > 0 {
+			fmt.Fprintf(w, "the plan of %s has risks, which only its own command above accepts\n", strings.Join(risky, ", "))
+		}
+		command := o.io.Advice.Complete("muster apply") + o.flags.PlanFlags(&plan.Plan{})
+		fmt.Fprintf(w, "to roll out exactly these plans: %s --plan %s\n", command, fingerprint)
+	})
 }
