@@ -45,7 +45,8 @@ func FindEtcd(ctx context.Context, hosts *inventory.Cluster, o Options, server s
 	defer finish(s, o)
 	a := &adoption.Adoption{State: s}
 	missing := engine.Once("find", func(context.Context) error {
-		problems, err := preflight.Examiner{Run: s.Run, Store: s.PKI}.Examine(s.Hosts, preflight.Privilege, preflight.AsRoot(func(e *preflight.Exam) error {
+		examiner := preflight.Examiner{Run: s.Run, Store: s.PKI}
+		problems, err := examiner.Examine(s.Hosts, preflight.Privilege, preflight.AsRoot(func(e *preflight.Exam) error {
 			if a.Old(e.Name) == nil {
 				e.Problem(oldetcd.ErrNothing.Error(), "start it, as root or with a unit of the system, and name only hosts on which etcd is installed")
 			}
@@ -90,7 +91,9 @@ func RehearseAdoption(ctx context.Context, cluster *inventory.Cluster, o Options
 }
 
 // RehearseAdoptionWith is RehearseAdoption for the options that Adopt will get.
-func RehearseAdoptionWith(ctx context.Context, cluster *inventory.Cluster, o Options, how AdoptOptions) (result *adoption.Rehearsal, err error) {
+func RehearseAdoptionWith(
+	ctx context.Context, cluster *inventory.Cluster, o Options, how AdoptOptions,
+) (result *adoption.Rehearsal, err error) {
 	a := how.adoption()
 	err = inspectOld(ctx, cluster, o, a,
 		engine.Once("check/adoption", a.CheckRehearsal),

@@ -126,7 +126,8 @@ func formatProblem(path string, text []byte, err error) error {
 		return hint.Add(fmt.Errorf("identity file %s is empty", path), "restore it, or use another key")
 	case bytes.HasPrefix(text, []byte("PuTTY-User-Key-File")):
 		return hint.Add(fmt.Errorf("identity file %s has the format of PuTTY", path),
-			fmt.Sprintf("convert it: puttygen %s -O private-openssh -o %s", shellword.Quote(path), shellword.Quote(strings.TrimSuffix(path, ".ppk")+".key")))
+			fmt.Sprintf("convert it: puttygen %s -O private-openssh -o %s",
+				shellword.Quote(path), shellword.Quote(strings.TrimSuffix(path, ".ppk")+".key")))
 	case bytes.Contains(text, []byte("BEGIN OPENSSH PRIVATE KEY")) && strings.Contains(err.Error(), "unhandled key type"):
 		return hardwareProblem(path)
 	}
@@ -287,7 +288,8 @@ const passphraseAttempts = 3
 
 func (k *keyring) ask(path string, text []byte) (ssh.Signer, error) {
 	if k.prompt == nil {
-		return nil, hint.Add(fmt.Errorf("identity file %s is encrypted, and there is no terminal to ask for the passphrase", path), "run ssh-add "+shellword.Quote(path)+" first")
+		return nil, hint.Add(fmt.Errorf("identity file %s is encrypted, and there is no terminal to ask for the passphrase", path),
+			"run ssh-add "+shellword.Quote(path)+" first")
 	}
 	for range passphraseAttempts {
 		passphrase, err := k.prompt("passphrase for " + path)
@@ -303,5 +305,6 @@ func (k *keyring) ask(path string, text []byte) (ssh.Signer, error) {
 			return nil, fmt.Errorf("identity file %s: %w", path, err)
 		}
 	}
-	return nil, hint.Add(fmt.Errorf("identity file %s: wrong passphrase %d times", path, passphraseAttempts), "check it with ssh-keygen -y -f "+shellword.Quote(path))
+	return nil, hint.Add(fmt.Errorf("identity file %s: wrong passphrase %d times", path, passphraseAttempts),
+		"check it with ssh-keygen -y -f "+shellword.Quote(path))
 }

@@ -159,7 +159,8 @@ func (p *proxyConn) explain(err error) error {
 	if said == "" && !errors.Is(err, io.EOF) {
 		return err
 	}
-	return hint.Add(fmt.Errorf("ProxyCommand %s: %w: %s", shellword.Quote(p.command), err, said), "run it in a shell, or correct ProxyCommand in the SSH configuration")
+	return hint.Add(fmt.Errorf("ProxyCommand %s: %w: %s", shellword.Quote(p.command), err, said),
+		"run it in a shell, or correct ProxyCommand in the SSH configuration")
 }
 
 // proxyAddr is the address of a connection through a command.

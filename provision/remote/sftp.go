@@ -56,7 +56,7 @@ func (h *Host) bySFTP(ctx context.Context, c Command, unpack string, content *bu
 	if !c.AsLogin && !h.privilege.Root {
 		login = h.privilege.User
 	}
-	c.Functions += fmt.Sprintf("content() (\nset -- \"$1\" %s %s %s\n%s)\n", shellword.Script(unpack), shellword.Script(login), shellword.Script(h.sftpDirs), sftpScript)
+	c.Functions += fmt.Sprintf("content() (\nset -- \"$1\" %s\n%s)\n", shellword.Script(unpack, login, h.sftpDirs), sftpScript)
 	answers, stdout := io.Pipe()
 	written := make(chan error, 1)
 	c.Stdout = stdout

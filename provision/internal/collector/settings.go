@@ -56,7 +56,8 @@ func readSettings(ctx context.Context, cluster *inventory.Cluster, h *Host, to *
 	}
 	sections, err := h.runParts(ctx, remote.Command{
 		Label: "read the settings of the member", Functions: tryStartFunction + listFunction + environmentFunctions + settingsFunction + kubelet,
-		Script: trialScript(h, next) + listScript(cluster, h) + environmentScript(h, installed) + shellword.Script("print_settings", h.mainPID(), name),
+		Script: trialScript(h, next) + listScript(cluster, h) + environmentScript(h, installed) +
+			shellword.Script("print_settings", h.mainPID(), name),
 	})
 	if err != nil {
 		return diagnosis.Settings{}, err
@@ -67,7 +68,8 @@ func readSettings(ctx context.Context, cluster *inventory.Cluster, h *Host, to *
 		return diagnosis.Settings{}, query.WithHint(h.Name, err)
 	}
 	to.StartCheck = trialOf(sections)
-	wanted, _, err := parse(string(h.Want.Files[slices.IndexFunc(h.Want.Files, func(f desired.File) bool { return f.Path == unit.Path })].Content))
+	at := slices.IndexFunc(h.Want.Files, func(f desired.File) bool { return f.Path == unit.Path })
+	wanted, _, err := parse(string(h.Want.Files[at].Content))
 	if err != nil {
 		return diagnosis.Settings{}, err
 	}

@@ -55,7 +55,7 @@ func (r *Runner) Run(ctx context.Context, routine Routine) error {
 		return err
 	}
 	defer f.Close()
-	results, reservations := make([]clusterResult, len(clusters)), make([]string, len(clusters))
+	results, reservations := make([]clusterResult, len(clusters)+len(f.InvalidFiles())), make([]string, len(clusters))
 	each := f.Each
 	if routine.SharesCertificates {
 		each = f.eachAfterItsMain
@@ -76,8 +76,8 @@ func (r *Runner) Run(ctx context.Context, routine Routine) error {
 			results[i].Verdict += ", but " + reservations[i]
 		}
 	}
-	for _, name := range f.InvalidFiles() {
-		results = append(results, clusterResult{Cluster: name, Verdict: InvalidVerdict})
+	for i, name := range f.InvalidFiles() {
+		results[len(clusters)+i] = clusterResult{Cluster: name, Verdict: InvalidVerdict}
 	}
 	if routine.Flags.Quiet {
 		results = slices.DeleteFunc(results, func(one clusterResult) bool { return one.OK && one.Result == nil })

@@ -76,7 +76,8 @@ func (s *Certificates) judgeNames(bundle pki.Bundle) (risks []error) {
 func (s *Certificates) warnOfPostponed() error {
 	_, due, err := s.pki.Examine(desired.Certificates(s.Cluster))
 	if len(due) > 0 {
-		s.Report(engine.Warning, "certificates", "", fmt.Sprintf("certificates are due for renewal (%s %s); run muster certs renew after the replacement", due[0].Path, due[0].Reason))
+		s.Report(engine.Warning, "certificates", "",
+			fmt.Sprintf("certificates are due for renewal (%s %s); run muster certs renew after the replacement", due[0].Path, due[0].Reason))
 	}
 	return err
 }

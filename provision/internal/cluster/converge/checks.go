@@ -47,7 +47,8 @@ func (s *Checks) Preflight(ctx context.Context) error {
 		return s.withTriedAddresses(ctx, found)
 	}
 	if missing := s.Cluster.Backup.MissingKeys(); missing != nil {
-		s.Report(engine.Warning, "preflight", "", "the hosts keep their keys of the continuous backup, because this workstation has none: "+missing.Text)
+		s.Report(engine.Warning, "preflight", "",
+			"the hosts keep their keys of the continuous backup, because this workstation has none: "+missing.Text)
 	}
 	if _, err := s.observer.Roster.Members.Moves(s.members.Wanted()); err != nil {
 		return err

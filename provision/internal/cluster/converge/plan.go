@@ -51,27 +51,15 @@ func (s *Planner) MakePlan(ctx context.Context) error {
 		p.Changes = append(p.Changes, s.kubernetes.ControlPlane().PlanKeys(ctx)...)
 	}
 	for _, h := range s.Hosts {
-		if s.observer.Readings.Of(h.Name).Settings.OrZero().Stale && len(s.Replaces) == 0 { // as after the deletion of a drop-in
-			h.MarkRestartDue(true)
-		}
-		before, after := s.certificates.planInterim(h)
-		if err := s.installer.Compare(ctx, h); err != nil {
+		if err := s.planHost(ctx, h); err != nil {
 			return err
 		}
-		h.Planned = slices.Concat(before, h.Planned, after)
-		if err := s.planOldData(ctx, h); err != nil {
-			return err
-		}
-		s.planDataMove(h)
-		if planning.Restarts(h.Planned) && s.observer.Roster.Views[h.Name].Leader != 0 {
-			h.Role = engine.Rolls
-		}
-		s.postponeRestart(h)
-		s.planRestoreEnd(h)
 		p.Hosts = append(p.Hosts, h.Name)
 		p.Changes = append(p.Changes, h.Planned...)
 		if hasNewAddress(h) && len(h.Planned) > 0 {
-			p.Listeners = append(p.Listeners, plan.Listener{Host: h.Name, Peer: h.PeerListenURL(), Clients: h.ClientListenURLs(), Metrics: h.MetricsListenURLs()})
+			p.Listeners = append(p.Listeners, plan.Listener{
+				Host: h.Name, Peer: h.PeerListenURL(), Clients: h.ClientListenURLs(), Metrics: h.MetricsListenURLs(),
+			})
 		}
 	}
 	for _, a := range s.APIServers {
@@ -111,6 +99,28 @@ func (s *Planner) MakePlan(ctx context.Context) error {
 	}
 	s.judgeRestarts(ctx)
 	return s.checkEvidence(moves)
+}
+
+// planHost decides the changes of one controller.
+func (s *Planner) planHost(ctx context.Context, h *engine.Host) error {
+	if s.observer.Readings.Of(h.Name).Settings.OrZero().Stale && len(s.Replaces) == 0 { // as after the deletion of a drop-in
+		h.MarkRestartDue(true)
+	}
+	before, after := s.certificates.planInterim(h)
+	if err := s.installer.Compare(ctx, h); err != nil {
+		return err
+	}
+	h.Planned = slices.Concat(before, h.Planned, after)
+	if err := s.planOldData(ctx, h); err != nil {
+		return err
+	}
+	s.planDataMove(h)
+	if planning.Restarts(h.Planned) && s.observer.Roster.Views[h.Name].Leader != 0 {
+		h.Role = engine.Rolls
+	}
+	s.postponeRestart(h)
+	s.planRestoreEnd(h)
+	return nil
 }
 
 // planLockouts names the clients whose connections a restart ends for good.
@@ -172,7 +182,8 @@ func (s *Planner) planMoves() ([]plan.Change, error) {
 		if _, begun := s.surveyor.founding(); begun {
 			changes = append(changes, plan.Change{
 				Action: plan.Note, Kind: plan.Member, Name: s.Cluster.Name,
-				Details: []string{"no member answers, so the member list is unknown; muster asks again before it changes a member that this plan does not list"},
+				Details: []string{"no member answers, so the member list is unknown; " +
+					"muster asks again before it changes a member that this plan does not list"},
 			})
 		}
 		for _, h := range s.Only(func(h *engine.Host) bool { return h.Role.New() }) {

@@ -171,7 +171,8 @@ func (e *StoppedError) Hint() string {
 	if lost := new(kube.LostError); errors.As(e.error, &lost) {
 		return lost.Hint()
 	}
-	return fmt.Sprintf("%d members were changed and are running, and %d were not changed; the other members keep the quorum. Check muster status and muster logs, correct the cause and run the same command again", e.Done, e.Left)
+	return fmt.Sprintf("%d members were changed and are running, and %d were not changed; the other members keep the quorum. "+
+		"Check muster status and muster logs, correct the cause and run the same command again", e.Done, e.Left)
 }
 
 // Stopped returns an error for a member after which others were to be changed.

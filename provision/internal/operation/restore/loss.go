@@ -62,7 +62,8 @@ type Loss struct {
 
 // Extent says what the snapshot lacks of Current, which must not be nil; empty if it lacks nothing.
 func (l Loss) Extent() string {
-	return diagnosis.Extent(report.Position{Cluster: l.Origin.ClusterID, Revision: l.Snapshot.Revision}, report.Position{Cluster: l.Current.ClusterID, Revision: l.Current.Revision})
+	return diagnosis.Extent(report.Position{Cluster: l.Origin.ClusterID, Revision: l.Snapshot.Revision},
+		report.Position{Cluster: l.Current.ClusterID, Revision: l.Current.Revision})
 }
 
 // Current is the state of a cluster as one of its members knows it.

@@ -109,7 +109,8 @@ func (s *replaced) findPresent(ctx context.Context) error {
 	}
 	s.moves = s.past.Moves(s.Hosts)
 	if s.plan.course().LosesWrites && !slices.ContainsFunc(s.Hosts, hasDataNow) && known.Reached > s.snapshot.Saved.Revision {
-		s.Report(engine.Warning, "examine", "", fmt.Sprintf("cluster %s had reached revision %d: the writes that are not in the source are lost", s.Cluster.Name, known.Reached))
+		s.Report(engine.Warning, "examine", "",
+			fmt.Sprintf("cluster %s had reached revision %d: the writes that are not in the source are lost", s.Cluster.Name, known.Reached))
 	}
 	return ctx.Err()
 }

@@ -104,7 +104,8 @@ func (s *replaced) recall(ctx context.Context, known workstation.Ledger) {
 	if last := spans[len(spans)-1]; last.Revision == 0 && last.Cluster != known.ClusterID &&
 		last.Name() != s.snapshot.Source.History && !s.live {
 		if err := s.readRevision(ctx, last); err != nil {
-			s.Report(engine.Warning, "examine", "", fmt.Sprintf("the revision of cluster %s in the continuous backup is unknown: %v", last.Cluster, err))
+			s.Report(engine.Warning, "examine", "",
+				fmt.Sprintf("the revision of cluster %s in the continuous backup is unknown: %v", last.Cluster, err))
 		}
 	}
 }

@@ -91,7 +91,9 @@ func (s *Transfer) copyFrom(ctx context.Context, first *engine.Host, hosts []*en
 func (s *Transfer) placeHeld(ctx context.Context) (err error) {
 	held := &s.snapshot.held
 	if held.IsTemporary() {
-		_, err = held.Host.Remote.Run(ctx, remote.Command{Label: "move the snapshot", Script: `mv -fT "$1" "$2" && sync "${2%/*}/"`, Args: []string{held.Path, Placed(held.Host)}})
+		_, err = held.Host.Remote.Run(ctx, remote.Command{
+			Label: "move the snapshot", Script: `mv -fT "$1" "$2" && sync "${2%/*}/"`, Args: []string{held.Path, Placed(held.Host)},
+		})
 	} else {
 		err = s.placeCopy(ctx, held.Host, remote.Origin{Script: shellword.Join("cat", held.Path)})
 	}
@@ -157,7 +159,8 @@ func (s *Transfer) hasSnapshot(ctx context.Context, h *engine.Host) (bool, error
 
 func (s *Transfer) hasFile(ctx context.Context, h *engine.Host) (bool, error) {
 	result, err := h.Remote.Run(ctx, remote.Command{
-		Label: "look for the snapshot", Functions: remote.ChecksumFunction, Script: `if [ -e "$1" ]; then checksum < "$1"; fi`, Args: []string{Placed(h)},
+		Label: "look for the snapshot", Functions: remote.ChecksumFunction,
+		Script: `if [ -e "$1" ]; then checksum < "$1"; fi`, Args: []string{Placed(h)},
 	})
 	return strings.HasPrefix(result.Stdout, s.snapshot.FileSum), err
 }

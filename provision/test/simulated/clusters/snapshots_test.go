@@ -37,7 +37,8 @@ func TestAutomaticSnapshots(t *testing.T) {
 		}
 	}
 	found, err := l.automaticOnWorkstation()
-	if err != nil || len(found) != 2 || found[0].Path != filepath.Join(root, recovered) || found[1].Path != filepath.Join(root, "before-apply/old.db") || found[1].Revision != 7 {
+	if err != nil || len(found) != 2 || found[0].Path != filepath.Join(root, recovered) ||
+		found[1].Path != filepath.Join(root, "before-apply/old.db") || found[1].Revision != 7 {
 		t.Errorf("found %+v, %v", found, err)
 	}
 }

@@ -26,7 +26,7 @@ func (o *statusOptions) statusFleet(ctx context.Context, clusters []*inventory.C
 		return err
 	}
 	defer f.Close()
-	all := make([]provision.Status, len(clusters))
+	all := make([]provision.Status, len(clusters)+len(f.InvalidFiles()))
 	failed := f.Each(ctx, clusters, func(ctx context.Context, c *inventory.Cluster) error {
 		s, err := provision.GetStatus(ctx, c, o.withChecks(f.OptionsFor(ctx, c)))
 		if err != nil {
@@ -39,8 +39,8 @@ func (o *statusOptions) statusFleet(ctx context.Context, clusters []*inventory.C
 		}
 		return err
 	})
-	for _, name := range f.InvalidFiles() {
-		all = append(all, provision.Status{Cluster: name, Members: []provision.MemberStatus{}, Problem: "the inventory is invalid"})
+	for i, name := range f.InvalidFiles() {
+		all[len(clusters)+i] = provision.Status{Cluster: name, Members: []provision.MemberStatus{}, Problem: "the inventory is invalid"}
 	}
 	if err := o.io.Print.Document(all, func(w io.Writer) {
 		for _, s := range all[:len(clusters)] {

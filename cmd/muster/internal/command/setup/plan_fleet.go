@@ -60,7 +60,7 @@ type fleetPlan struct {
 
 // printPlans prints the text of each plan, or one list of all plans.
 func (o *planOptions) printPlans(f *fleet.Fleet, plans []*plan.Plan, failed []error) error {
-	list, fingerprint := make([]fleetPlan, len(plans)), fleetFingerprint(plans)
+	list, fingerprint := make([]fleetPlan, len(plans)+len(f.InvalidFiles())), fleetFingerprint(plans)
 	for i, p := range plans {
 		c := f.Clusters[i]
 		if failed[i] != nil {
@@ -80,8 +80,8 @@ func (o *planOptions) printPlans(f *fleet.Fleet, plans []*plan.Plan, failed []er
 			return err
 		}
 	}
-	for _, name := range f.InvalidFiles() {
-		list = append(list, fleetPlan{Failed: name, Error: "the inventory is invalid"})
+	for i, name := range f.InvalidFiles() {
+		list[len(plans)+i] = fleetPlan{Failed: name, Error: "the inventory is invalid"}
 	}
 	return o.io.Print.Document(list, func(w io.Writer) {
 		if fingerprint == "" {

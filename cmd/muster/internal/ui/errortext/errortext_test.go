@@ -59,7 +59,8 @@ func TestDetailsText(t *testing.T) {
 		t.Errorf("short details are shown as\n%s", got)
 	}
 	for range 10 {
-		f.Diagnoses[0].Journal = append(f.Diagnoses[0].Journal, "Starting", `{"level":"error","msg":"stopped","error":"the disk is full"}`, "Failed with result 'exit-code'.")
+		f.Diagnoses[0].Journal = append(f.Diagnoses[0].Journal, "Starting",
+			`{"level":"error","msg":"stopped","error":"the disk is full"}`, "Failed with result 'exit-code'.")
 	}
 	message, path, found := strings.Cut(Details(f), "details: ")
 	if want := "a: error stopped  error=\"the disk is full\"\n"; !found || message != want {

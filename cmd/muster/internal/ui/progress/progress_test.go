@@ -119,7 +119,8 @@ func TestBriefProgress(t *testing.T) {
 	var out strings.Builder
 	r := &plainReporter{out: &out, brief: true}
 	for _, e := range []provision.Event{
-		{Step: "files", Host: "a", Text: "wrote ca.crt"}, {Step: "files", Host: "b", Text: "wrote ca.crt"}, {Step: "files", Host: "a", Text: "wrote peer.crt"},
+		{Step: "files", Host: "a", Text: "wrote ca.crt"}, {Step: "files", Host: "b", Text: "wrote ca.crt"},
+		{Step: "files", Host: "a", Text: "wrote peer.crt"},
 		{Step: "make room", Host: "a", Text: "moved the data aside"},
 	} {
 		e.Kind = provision.EventChanged
