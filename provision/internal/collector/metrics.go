@@ -49,7 +49,7 @@ func metricsOf(body []byte, err error) Reading[diagnosis.Metrics] {
 	return readingOf(m, err)
 }
 
-// usedLines drops the hundreds of other series, whose parsing costs more than the rest of a reading. An answer that has none of the
+// usedLines drops the hundreds of other series, which are slow to parse. An answer that has none of the
 // used ones stays whole, so that the parser says what it is.
 func usedLines(body []byte) (used []byte) {
 	for line := range bytes.Lines(body) {

@@ -118,7 +118,7 @@ func showsDamage(line string) bool {
 var stoppedWithError = regexp.MustCompile(`\bstopped\b.*\berror\b`)
 
 // isExit recognizes the line with which a member ends, on standard error or in its log. Many rules ask for each line, and
-// one regular expression for all these texts takes most of the time of a diagnosis.
+// one regular expression for all these texts takes half of the time of a diagnosis.
 func isExit(line string) bool {
 	bySystemd := strings.Contains(line, "Failed at step ") || strings.Contains(line, "killed by the OOM killer")
 	return bySystemd || strings.HasPrefix(line, "error: ") || (strings.Contains(line, "stopped") && stoppedWithError.MatchString(line))

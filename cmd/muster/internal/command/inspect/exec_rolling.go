@@ -2,7 +2,6 @@ package inspect
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,7 +57,10 @@ func (o *execOptions) execRolling(ctx context.Context, hosts []string) error {
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(o.flags.CheckNames(clusters...), o.exec.readStdin(o.io.In)); err != nil {
+	if err := o.flags.CheckNames(clusters...); err != nil {
+		return err
+	}
+	if err := o.exec.readStdin(o.io.In); err != nil {
 		return err
 	}
 	if groups := byKubernetes(clusters); len(groups)+len(o.inventory.Invalid) > 1 {
