@@ -104,6 +104,9 @@ func newReport(ctx context.Context, s *converge.State, o Options, result apply.R
 	if o.AskKubernetes {
 		report.awaitHealth(ctx, s, o)
 	}
+	if o.AwaitHealth && len(report.Problems()) > 0 { // a rollout stops here, and so must its retry
+		s.RecordFailure()
+	}
 	return report
 }
 

@@ -63,7 +63,7 @@ func runRenewal(ctx context.Context, cluster *inventory.Cluster, o Options, whic
 	}
 	defer finish(s, o)
 	r := rotation.New(s)
-	r.KeepNames = !which.All
+	r.KeepNames, r.KubeadmHasRenewed = !which.All, o.Script.ID != "" // an upgrade would restart the control plane twice
 	var unreachable []error
 	var reached *pki.Rotation
 	due := which.All

@@ -23,6 +23,9 @@ type ExecOptions struct {
 	// Stdout, unless it is nil, gets the whole standard output as it comes, beyond the limit of an ExecResult.
 	// It is for one host. Its errors are ignored, and ExecRolling does not use it.
 	Stdout io.Writer
+	// Output, unless it is nil, returns where the whole output of a host is written as it comes. It takes the place
+	// of Stdout. Exec calls it for several hosts at once. ExecRolling has RollingOptions.Output instead.
+	Output func(host string) (stdout, stderr io.Writer)
 }
 
 // ExecResult is how a command went on one host.
@@ -69,6 +72,9 @@ type RollingOptions struct {
 	Siblings bool
 	// ReturnTimeout bounds the wait for a host after the command has ended there.
 	ReturnTimeout time.Duration
+	// Drain drains a host that is a node of Kubernetes before the command, within ReturnTimeout. It uncordons
+	// the node when that is ready again, unless somebody else has cordoned it.
+	Drain bool
 	// ConfirmPause is asked about a cluster that accepts no writes while one of its members is away. Nil to go on.
 	ConfirmPause func(cluster string, voters int) (bool, error)
 	// Output, unless it is nil, returns where the output of a host is written as it comes.

@@ -48,6 +48,8 @@ type Options struct {
 	LockTimeout time.Duration
 	// Reason is kept in the record of the operation on the hosts, such as a commit or a ticket. They keep its first 500 bytes.
 	Reason string
+	// Script, unless it is zero, makes the hosts record this run as a part of that script.
+	Script Script
 	// Confirm is shown the plan of an Apply that has something to do and says
 	// whether to go on. Meanwhile nothing is locked. Nil to go on.
 	Confirm func(context.Context, *plan.Plan) (bool, error)
@@ -74,6 +76,7 @@ type Options struct {
 	// AskKubernetes lets Apply fill Report.KubernetesDown, Report.KubernetesUnknown and Report.Remaining.
 	AskKubernetes bool
 	// AwaitHealth lets an Apply that has made changes wait up to half a minute for the kube-apiservers to work again.
+	// If a problem remains, the hosts record that Apply as failed.
 	AwaitHealth bool
 	// NewKubernetes lets GetStatus accept the Kubernetes that the cluster holds now in the place of a lost one.
 	NewKubernetes bool

@@ -33,7 +33,7 @@ func beginWith(store *pki.Store, operation string, cluster *inventory.Cluster, o
 	r := &engine.Run{Operation: operation, Cluster: cluster, Reporter: o.Reporter, Log: o.Log, Concurrency: o.Concurrency}
 	r.Explain = explainer(r)
 	r.LockTimeout = o.LockTimeout
-	r.Reason = o.Reason
+	r.Reason, r.Script = o.Reason, engine.Script(o.Script)
 	if o.Fleet != nil {
 		r.Dialer = o.Fleet.dialer
 		return o.accepting(converge.New(r, store, o.Fleet.programs, o.readyTimeout(cluster)))

@@ -24,6 +24,9 @@ type Kubernetes struct {
 	// proxy, the key of the service accounts, and the EncryptionConfiguration.
 	// That directory then opens every Secret. Without apiservers, apply looks on the controllers. Defaults to true.
 	SaveKeys bool `yaml:"saveKeys,omitempty" json:"saveKeys"`
+	// RenewCertificates makes certs renew and heal also renew the certificates of kubeadm
+	// when they are due, and restart the control plane, one node at a time.
+	RenewCertificates bool `yaml:"renewCertificates,omitempty" json:"renewCertificates,omitempty"`
 }
 
 // APIServer is a machine that runs a kube-apiserver.
@@ -120,6 +123,13 @@ func (d *document) checkKubernetes(c *Cluster) {
 	}
 	if c.Kubernetes.SaveKeys && len(c.Kubernetes.Resources) > 0 {
 		d.problem("kubernetes.saveKeys", "this cluster stores only some resources", "move the line to the main cluster")
+	}
+	switch f := "kubernetes.renewCertificates"; {
+	case !c.Kubernetes.RenewCertificates:
+	case len(c.Kubernetes.Resources) > 0:
+		d.problem(f, "this cluster stores only some resources", "move the line to the main cluster")
+	case c.Topology != Stacked && len(c.Kubernetes.APIServers) == 0:
+		d.problem(f, "the inventory names no control-plane node", "list the nodes under kubernetes.apiservers")
 	}
 	seen := map[string]bool{}
 	for i, resource := range c.Kubernetes.Resources {

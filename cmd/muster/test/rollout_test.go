@@ -2,6 +2,7 @@ package test
 
 import (
 	"bytes"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"muster/provision/inventory"
 	"muster/provision/simulated"
 )
 
@@ -98,4 +100,49 @@ func TestRolloutStopsAtTheFirstFailure(t *testing.T) {
 	if out := apply(0, "--yes", "--plan", fingerprint[1]); changed() != all {
 		t.Errorf("%d clusters have the change:\n%s", changed(), out)
 	}
+}
+
+// The apply of the first cluster succeeds, and leaves a problem. The operator's commands then push it out of the list of status.
+func TestRolloutRetryStopsAtRemainingProblems(t *testing.T) {
+	t.Parallel()
+	w := newWorkstation(t)
+	file, clusters := startFleetHosts(t, 2, 2)
+	run := func(args ...string) string {
+		out, _ := w.command(slices.Concat([]string{"-f", file}, args)...).CombinedOutput()
+		return string(out)
+	}
+	apply := []string{"apply", "--yes", "--binary-dir", w.programs}
+	mustContain(t, run(apply...), "2 of 2 clusters are verified")
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	all, _, err := inventory.LoadAll(file, bytes.NewReader(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	host := all[0].Hosts[0]
+	changed := regexp.MustCompile(`(?m)^cluster: .*\n`).ReplaceAllString(string(text), "${0}quota: 3GiB\n")
+	listed := fmt.Sprintf("kubernetes: {saveKeys: false, apiservers: [{address: %s, ssh: {port: %d}}]}\n", host.Address, host.SSH.Port)
+	changed = strings.Replace(changed, "quota:", listed+"quota:", 1)
+	if err := os.WriteFile(file, []byte(changed), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for name, content := range map[string]string{ // a kube-apiserver that does not listen
+		"../stat": "btime 4000000000\n", "comm": "kube-apiserver\n", "stat": "7 (x)" + strings.Repeat(" 0", 30),
+		"cgroup": "0::/user.slice/session-1.scope\n", "status": "Uid:\t0\t0\t0\t0\n",
+		"cmdline": "kube-apiserver\x00--secure-port=1\x00--etcd-servers=" + host.ClientURL(),
+	} {
+		path := clusters[0].Hosts[0].Path("/proc/7/" + name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(content), 0o644)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	apply = append(apply, "--timeout", "10s")
+	const stopped = "failed: fleet-0\nuntouched: fleet-1\n"
+	mustContain(t, run(apply...), "KUBERNETES IS DOWN on fleet-0", stopped)
+	for range 6 {
+		run("exec", "--cluster", "fleet-0", "--", "true")
+	}
+	mustContain(t, run(apply...), stopped)
 }

@@ -70,7 +70,9 @@ func TestScreens(t *testing.T) {
 }
 
 var (
-	ofBusyMachine  = regexp.MustCompile(`(?m:^controller-\d: warning: .*slow.*\n)|\n(warning|last operation): .*\n(  .*\n)*|\n(since .*\n)+`)
+	// ofBusyMachine matches what a slow disk or a starved member adds to a screen.
+	ofBusyMachine = regexp.MustCompile(`(?m:^controller-\d: warning: .*(slow|fsync).*\n(  .*\n)*)` +
+		`|\n(warning|last operation): .*\n(  .*\n)*|\n(since .*\n)+`)
 	printedCommand = regexp.MustCompile(`\bmuster (apply|ctl|logs|monitoring|replace|certs renew|status)\b.*?(?:$|[;,\n]| to | shows )`)
 	// differs matches what differs between two runs.
 	differs = regexp.MustCompile(`\S*/\S*|[0-9a-f]{16}|\(?\b(leader|follower|ok|degraded)\b\)?|\d[\d.:-]*(m?s| +[KM]?i?B)?|\s`)

@@ -211,6 +211,7 @@ func (c APIServerHost) describe(owner ControlPlane, p Component) diagnosis.APISe
 		Lease: p.lease(), NoReconciler: !p.hasReconciler(), Prefix: p.Flag("etcd-prefix"),
 		ClientFile: p.Client.Path, KeyFile: p.Flag("etcd-keyfile"), ServingFile: p.Serving.Path,
 		ServesFrom: serving.Begin, ServesUntil: serving.End,
+		Renewed: owner.Cluster.Kubernetes != nil && owner.Cluster.Kubernetes.RenewCertificates,
 	}
 	if trusted := owner.PKI.Trusted(); len(trusted) > 0 && p.CA.Text != "" {
 		a.Distrusts = len(pki.NameCAs(trusted, []byte(p.CA.Text))) == len(pki.NameCAs(trusted))

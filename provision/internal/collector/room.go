@@ -55,7 +55,7 @@ type podSpec struct {
 }
 
 type containerSpec struct {
-	Name          string
+	Name, Image   string
 	RestartPolicy string `yaml:"restartPolicy"`
 	Resources     etcdconfig.Resources
 }

@@ -54,6 +54,7 @@ type StaticPod struct {
 	Crowded diagnosis.Quote
 
 	containers []string
+	tag        string // of the image of its first container
 	changed    time.Time
 }
 
@@ -129,6 +130,8 @@ func (n *Node) addManifest(file, changed, text string) {
 		pod.containers = append(pod.containers, c.Name)
 	}
 	pod.Requests = manifest.Spec.requests()
+	image, _, _ := strings.Cut(manifest.Spec.Containers[0].Image, "@")
+	_, pod.tag, _ = strings.Cut(path.Base(image), ":")
 	switch same := n.Pod(pod.Namespace, pod.Name); {
 	case same == nil:
 		n.Pods = append(n.Pods, pod)
@@ -202,7 +205,23 @@ func (c APIServerHost) readKubeadm(ctx context.Context, to *diagnosis.APIServerH
 			noted = append(noted, p.StaticPod)
 		}
 	}
+	to.Versions = node.versions()
 	if to.StaticPods = readingOf(noted, err); node.server != "" {
 		to.Endpoint = readingOf(tryEndpoint(ctx, host, c.Name, node.server))
 	}
+}
+
+// versions returns nil for a machine without static pods of the control plane.
+func (n Node) versions() (tags map[string]string) {
+	for _, name := range []string{APIServer, ControllerManager, Scheduler} {
+		p := n.Pod("kube-system", name)
+		if p == nil || p.tag == "" {
+			continue
+		}
+		if tags == nil {
+			tags = map[string]string{}
+		}
+		tags[name] = p.tag
+	}
+	return tags
 }

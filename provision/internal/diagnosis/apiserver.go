@@ -22,6 +22,8 @@ type APIServer struct {
 	Missing string `json:",omitzero"`
 	// ServesFrom and ServesUntil are the dates of the certificate that it shows to its clients; zero if that is unknown.
 	ServesFrom, ServesUntil time.Time `json:",omitzero"`
+	// Renewed is kubernetes.renewCertificates.
+	Renewed bool `json:",omitzero"`
 	// Delivered reports that it uses the files that muster manages, and Restartable that apply can restart it.
 	Delivered, Restartable bool
 	// Stale reports that CAFile has changed since its start, and Distrusts that the file has no CA of the cluster.

@@ -135,6 +135,8 @@ type APIServerHost struct {
 	// StaticPods are those that are refused, or have several manifests.
 	StaticPods Reading[[]StaticPod]  `json:",omitzero" check:"the state of the static pods"`
 	Endpoint   Reading[KubeEndpoint] `json:",omitzero" check:"the controlPlaneEndpoint"`
+	// Versions has the tag of the image of each static pod of the control plane. It is part of the check of StaticPods.
+	Versions map[string]string `json:",omitzero"`
 	// Keys is asked for only if the inventory has kubernetes.saveKeys.
 	Keys Reading[[]KubernetesKeys] `json:",omitzero" check:"the keys of Kubernetes"`
 }

@@ -99,6 +99,7 @@ const (
 	KeyHandedOut   Code = "prometheus-key-opens-data"
 
 	APIServerExpires Code = "apiserver-certificate-expires"
+	VersionSkew      Code = "control-plane-version-skew"
 	ClientUnparsable Code = "client-certificate-unparsable"
 )
 
@@ -505,7 +506,13 @@ func table() []rule {
 			{Code: APIServerExpires,
 				Cause:   "The certificate that a kube-apiserver shows to its clients expires within 30 days. kubeadm's last one year.",
 				Warning: alwaysWarning,
-				Fix:     "`exec`, to renew them and restart the pods"},
+				Fix:     "`exec`, to renew them and restart the pods; with `kubernetes.renewCertificates`, `certs renew`"},
+		}},
+		{find: versionSkew, kinds: []Kind{
+			{Code: VersionSkew,
+				Cause:   "The static pods of the control plane have different versions, as after an interrupted upgrade of Kubernetes.",
+				Warning: alwaysWarning,
+				Fix:     "The script of `kubeadm upgrade`."},
 		}},
 		{find: diskPressure, kinds: []Kind{
 			{Code: DiskPressure, Effects: FailsJob,

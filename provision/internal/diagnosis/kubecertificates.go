@@ -35,8 +35,14 @@ func (a APIServer) renewal(f Finding) Finding {
 		f.Remedy = "renew the certificates of Kubernetes with its installer, as with kubeadm certs renew all, and restart the control plane"
 		return f
 	}
+	if a.Renewed {
+		f.Next = Command{Verb: RenewCerts}
+		f.Remedy = f.Next.run() + ", and check that its cron job runs; then replace your copies of admin.conf"
+		return f
+	}
 	f.Next = Command{Exec, a.Machine + " -- " + shellword.Quote(kubeadmRenewal)}
 	f.Remedy = "on one machine at a time " + f.Next.run() +
-		"; that stops its control plane for a minute; then replace your copies of admin.conf"
+		"; that stops its control plane for a minute; then replace your copies of admin.conf; " +
+		"with kubernetes.renewCertificates: true, the renewal cron job does that"
 	return f
 }

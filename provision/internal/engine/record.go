@@ -20,6 +20,12 @@ const recordLimit = 5 * time.Second
 // longestReason keeps the records small, which each status reads. A pipeline must not fail for the long message of a commit.
 const longestReason = 500
 
+// Script is as provision.Script.
+type Script struct {
+	ID, Name string
+	Ends     bool
+}
+
 // record is what a run leaves on the hosts about itself.
 type record struct {
 	once      sync.Once
@@ -36,6 +42,9 @@ func (r *Run) recorded() actual.Operation {
 			Release: report.Release(), Result: actual.Unfinished,
 			Reason: strings.ToValidUTF8(r.Reason[:min(len(r.Reason), longestReason)], ""),
 		}
+		if r.Script.ID != "" {
+			r.record.operation.ID, r.record.operation.Command = r.Script.ID, r.Script.Name
+		}
 	})
 	return r.record.operation
 }
@@ -51,7 +60,10 @@ func (h *Host) BeginRecord(ctx context.Context) {
 }
 
 // RecordFailure is for work on a host that is no step.
-func (h *Host) RecordFailure() { h.run.record.failed.Store(true) }
+func (h *Host) RecordFailure() { h.run.RecordFailure() }
+
+// RecordFailure is for a failure outside of the steps.
+func (r *Run) RecordFailure() { r.record.failed.Store(true) }
 
 // ErrIncomplete matches the error of an operation that has succeeded on all hosts that it has not left out.
 var ErrIncomplete = errors.New("hosts were left out")
@@ -60,6 +72,9 @@ var ErrIncomplete = errors.New("hosts were left out")
 func (r *Run) EndRecord(incomplete bool) {
 	locked := slices.ContainsFunc(r.Hosts, func(h *Host) bool { return h.lock != nil })
 	if !r.record.begun.Load() && (!locked || r.Changes() == 0) {
+		return
+	}
+	if r.Script.ID != "" && !r.Script.Ends { // the script may go on, also after a failure
 		return
 	}
 	operation := r.recorded()

@@ -32,9 +32,10 @@ type Run struct {
 	Explain func(ctx context.Context, operation string, err error) error
 	// Concurrency is the number of hosts that are changed at the same time.
 	Concurrency int
-	// LockTimeout and Reason are as in provision.Options.
+	// LockTimeout, Reason and Script are as in provision.Options.
 	LockTimeout time.Duration
 	Reason      string
+	Script      Script
 
 	changes    atomic.Int64
 	progressed atomic.Pointer[time.Time]

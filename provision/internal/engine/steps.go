@@ -32,6 +32,7 @@ var steps = map[string]declared{
 	"certificates/created":    {"creating certificates", "certificates", routine},
 	"check":                   {"checking the quorum", "check", 0},
 	"check the binary":        {"trying the installed server", "check the binary", 0},
+	"check/nodes":             {"looking for the nodes", "look for the nodes of Kubernetes", 0},
 	"check/adoption":          {"checking the takeover", "check", 0},
 	"compare":                 {"comparing the data", "compare", 0},
 	"compare/plan":            {"checking the approved plan", "compare", 0},

@@ -16,3 +16,4 @@ kubernetes:
     - {address: 10.240.0.23, name: same}
     - {address: 10.240.0.24, name: Not A Name, ssh: {port: 70000}}
   resources: [events, /events, events, pods/log/x, Events]
+  renewCertificates: true

@@ -112,13 +112,13 @@ func (f *Fleet) Roll(ctx context.Context, strategy Strategy, operation string, c
 // and each retry would carry the change one cluster further.
 func (f *Fleet) hasFailedBefore(ctx context.Context, c *inventory.Cluster, operation string) bool {
 	options := f.optionsWith(ctx, f.flags, nil, c)
-	options.Quick, options.SSH.AwaitBoot = true, false
-	status, err := provision.GetStatus(ctx, c, options)
-	if err != nil { // it has no certificates yet, or nothing answers
+	options.SSH.AwaitBoot = false
+	operations, err := provision.ListOperations(ctx, c, options)
+	if err != nil { // one site that is offline must not hold up all others
 		return false
 	}
-	at := slices.IndexFunc(status.Operations, func(o provision.Operation) bool { return o.Command == operation })
-	return at >= 0 && !slices.Contains([]string{"ok", "incomplete"}, status.Operations[at].Result)
+	at := slices.IndexFunc(operations, func(o provision.Operation) bool { return o.Command == operation })
+	return at >= 0 && operations[at].Result != "ok"
 }
 
 // RolloutFailure returns the error of a rollout, or nil if all clusters are done. resume says how to finish the untouched ones.

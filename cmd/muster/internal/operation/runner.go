@@ -106,6 +106,7 @@ func (r *Runner) Options(ctx context.Context, f Flags, reporter progress.Reporte
 		ReadyTimeout:   f.Timeout.Duration,
 		LockTimeout:    r.LockTimeout,
 		Reason:         cmp.Or(r.Reason, os.Getenv("MUSTER_REASON")),
+		Script:         scriptInEnvironment(),
 		NewCluster:     f.NewCluster,
 		AllowDowngrade: f.Downgrade,
 		Unattended:     f.Quiet,

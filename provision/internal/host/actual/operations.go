@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"muster/provision/base/section"
@@ -41,33 +42,51 @@ var operationScript string
 // Without creates, a host on which nothing is installed stays as it is.
 func (o Operation) Store(file string, creates bool) remote.Command {
 	line, _ := json.Marshal(o) // strings and a present time always encode
+	known := ""
+	if o.Result == Unfinished { // each command of a script begins the same record, and would push the other operations out
+		id, _ := json.Marshal(o.ID)
+		known = `"id":` + string(id)
+	}
 	return remote.Command{
 		Label: "record the operation", Script: operationScript,
-		Args: []string{file, string(line), strconv.Itoa(mostRecords), strconv.FormatBool(creates)},
+		Args: []string{file, string(line), strconv.Itoa(mostRecords), strconv.FormatBool(creates), known},
 	}
 }
 
-// readOperations skips a damaged line, which must not hide the state of the host.
-func (p *parser) readOperations(s section.Section) {
-	for _, line := range s.Lines() {
+// ParseOperations skips a damaged line, which must not hide the state of the host.
+func ParseOperations(text string) (records []Operation) {
+	for line := range strings.Lines(text) {
 		var o Operation
 		if json.Unmarshal([]byte(line), &o) == nil && o.ID != "" {
-			p.Operations = append(p.Operations, o)
+			records = append(records, o)
 		}
 	}
+	return records
 }
 
-// LastOperations has one record for each run, the newest first: that of its end, if any host has it.
-func LastOperations(records []Operation) []Operation {
+func (p *parser) readOperations(s section.Section) { p.Operations = ParseOperations(s.Output) }
+
+// Operations has one record for each run, the newest first: that of its end, if any host has it.
+func Operations(records []Operation) []Operation {
 	var all []Operation
 	for _, o := range records {
-		switch i := slices.IndexFunc(all, func(known Operation) bool { return known.ID == o.ID }); {
-		case i < 0:
+		i := slices.IndexFunc(all, func(known Operation) bool { return known.ID == o.ID })
+		if i < 0 {
 			all = append(all, o)
-		case all[i].Result == Unfinished:
+			continue
+		}
+		begun := slices.MinFunc([]time.Time{all[i].Time, o.Time}, time.Time.Compare) // each command of a script has its own
+		if all[i].Result == Unfinished {
 			all[i] = o
 		}
+		all[i].Time = begun
 	}
 	slices.SortStableFunc(all, func(a, b Operation) int { return b.Time.Compare(a.Time) })
+	return all
+}
+
+// LastOperations returns the newest of the Operations.
+func LastOperations(records []Operation) []Operation {
+	all := Operations(records)
 	return all[:min(len(all), operationsShown)]
 }

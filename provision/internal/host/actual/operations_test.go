@@ -25,6 +25,7 @@ func TestRecordsAreBoundedAndMerged(t *testing.T) {
 	for n := range mostRecords + 3 {
 		store(n, Unfinished, true)
 	}
+	store(mostRecords+2, Unfinished, true) // the next command of a script
 	store(mostRecords+1, "ok", false)
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -32,6 +33,7 @@ func TestRecordsAreBoundedAndMerged(t *testing.T) {
 	}
 	f := mustParse(t, "@operations\n{damaged\n"+string(text))
 	lost := Operation{ID: fmt.Sprint("id", mostRecords+1), Result: Unfinished} // of a host that has missed the end
+	lost.Time = time.Unix(mostRecords+1, 0)
 	last := LastOperations(append([]Operation{lost}, f.Operations...))
 	if len(f.Operations) != mostRecords/2+3 || len(last) != operationsShown || last[0].Result != Unfinished || last[1].Result != "ok" ||
 		last[0].User != `o'"$(x)\` {

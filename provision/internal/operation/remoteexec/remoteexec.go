@@ -21,6 +21,7 @@ type Options struct {
 	AsLogin bool
 	Stdin   []byte
 	Stdout  io.Writer
+	Output  func(host string) (stdout, stderr io.Writer)
 }
 
 // Result is as provision.ExecResult.
@@ -46,6 +47,9 @@ func OnAll(ctx context.Context, r *engine.Run, exec Options, each func(Result)) 
 			slots <- struct{}{}
 			command := exec.command()
 			command.Stdout = exec.Stdout
+			if exec.Output != nil {
+				command.Stdout, command.Stderr = exec.Output(h.Name)
+			}
 			result := execOn(ctx, h, command)
 			<-slots
 			telling.Lock()

@@ -26,6 +26,7 @@ type RollingOptions struct {
 	Hosts         []string
 	Siblings      bool
 	ReturnTimeout time.Duration
+	Drain         bool
 	ConfirmPause  func(cluster string, voters int) (bool, error)
 	Output        func(host string) (stdout, stderr io.Writer)
 }
@@ -38,7 +39,12 @@ func NewRolling(all []*converge.State, exec Options, how RollingOptions, each fu
 
 // Steps returns what exec --rolling does, in order.
 func (r *Rolling) Steps() []engine.Step {
-	return []engine.Step{engine.Once("connect", r.connect), engine.Once("check", r.confirmPauses), engine.Once("run", r.run)}
+	return []engine.Step{
+		engine.Once("connect", r.connect),
+		engine.If(r.how.Drain, engine.Once("check/nodes", r.findNodes)),
+		engine.Once("check", r.confirmPauses),
+		engine.Once("run", r.run),
+	}
 }
 
 // Remaining returns the machines on which the command has failed or has not run.
@@ -55,6 +61,8 @@ type Rolling struct {
 	left []*engine.Host
 	// unknown names those on which a reboot has ended the command at an unknown point.
 	unknown []string
+	// nodes has the machines that are to be drained.
+	nodes map[*engine.Host]kube.Node
 }
 
 // hostMember is a member on a machine.
@@ -180,6 +188,7 @@ func (r *Rolling) confirmPauses(ctx context.Context) error {
 
 func (r *Rolling) run(ctx context.Context) error {
 	var finished []*turn
+	r.uncordonFinished(ctx)
 	for total := len(r.left); len(r.left) > 0; {
 		for _, t := range finished {
 			if err := t.lookAgain(ctx); err != nil {
@@ -190,13 +199,8 @@ func (r *Rolling) run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		working, err := r.prepare(ctx, machine)
-		if err != nil {
-			return engine.OnHost(machine.Name, err)
-		}
-		machine.Note(fmt.Sprintf("running the command (host %d of %d)", total-len(r.left)+1, total))
-		t := &turn{Rolling: r, machine: machine, working: working}
-		if err := t.take(ctx); err != nil {
+		t := &turn{Rolling: r, machine: machine}
+		if err := t.takeDrained(ctx, fmt.Sprintf("host %d of %d", total-len(r.left)+1, total)); err != nil {
 			return engine.OnHost(machine.Name, err)
 		}
 		finished = append(finished, t)

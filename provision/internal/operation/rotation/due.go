@@ -17,6 +17,7 @@ import (
 	"muster/provision/internal/host/desired"
 	"muster/provision/internal/host/planning"
 	"muster/provision/internal/step/apiserver"
+	"muster/provision/internal/step/kube"
 	"muster/provision/plan"
 )
 
@@ -59,6 +60,13 @@ func (r *Rotation) isDue(ctx context.Context, selected func(path string, expires
 	}
 	// While members move, apply gives them other certificates than those of the workstation.
 	return !slices.ContainsFunc(r.Hosts, moves) && r.lacksFiles(ctx)
+}
+
+// ofKubeadm selects the certificates of kubeadm on a machine together with the leaves of that host.
+func (r *Rotation) ofKubeadm(selected func(path string, expires time.Time) bool) kube.Selection {
+	return func(machine string, expires time.Time) bool {
+		return !r.KubeadmHasRenewed && selected("hosts/"+machine+"/kubeadm", expires)
+	}
 }
 
 // isNeeded leaves the first certificates of a new host to apply.

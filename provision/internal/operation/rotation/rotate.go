@@ -47,6 +47,8 @@ type Rotation struct {
 	Prepared []string
 	// KeepNames lets a renewal give each host the names that its certificate has, and not those of the inventory.
 	KeepNames bool
+	// KubeadmHasRenewed leaves out those of kubeadm's certificates that are not due, whatever the renewal selects.
+	KubeadmHasRenewed bool
 	// Due, unless nil, makes RenewCertificates change nothing, and receives whether a renewal has work to do.
 	Due *bool
 }
@@ -101,7 +103,7 @@ func checkMember(e *preflight.Exam) error {
 func (r *Rotation) RenewCertificates(due func(path string, expires time.Time) bool) func(context.Context) error {
 	return func(ctx context.Context) error {
 		if r.Due != nil {
-			*r.Due = r.isDue(ctx, due)
+			*r.Due = r.isDue(ctx, due) || r.kubernetes.ControlPlane().KubeadmIsDue(ctx, r.ofKubeadm(due))
 			return ctx.Err()
 		}
 		if err := r.checkTrust(ctx); err != nil {

@@ -97,6 +97,10 @@ func RenewalSteps(s *converge.State, r *Rotation, due func(path string, expires 
 		shared.DeliverSteps(s),
 		engine.If(everywhere, engine.Call(func(context.Context) { noteShared(s) })),
 		engine.Call(func(ctx context.Context) { presentNewCertificate(ctx, s) }),
+		engine.When(func() bool { return s.Kubernetes.ControlPlane().RenewsKubeadm() },
+			shared.ControlPlaneStep(s.Run, func(ctx context.Context) error {
+				return s.Kubernetes.ControlPlane().RenewKubeadm(ctx, r.ofKubeadm(due))
+			})),
 		engine.Call(func(ctx context.Context) { s.Ledger.RememberKubernetes(ctx, s.Observer.Readings) }),
 		shared.StillWorksStep(s.Run, &kubernetes),
 		engine.When(func() bool { return s.Omissions.Incomplete() == nil }, engine.Call(s.Baselines.Keep)),

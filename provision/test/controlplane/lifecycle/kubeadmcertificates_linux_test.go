@@ -5,14 +5,21 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
+	"maps"
 	"time"
+
+	"muster/provision/test/support/testenv/realhost"
+
+	"gopkg.in/yaml.v3"
 )
 
 const kubeadmPKI = "/etc/kubernetes/pki/"
 
-// renewsKubeadmCertificates lets the certificate of the kube-apiserver end after some time, and follows the finding.
-func (c *cluster) renewsKubeadmCertificates(code string, left time.Duration) {
-	node := c.nodes[0]
+const controlPlaneProcesses = "pgrep -f '^kube-(apiserver|controller-manager|scheduler) '"
+
+// writeAged puts a certificate for the kube-apiserver that ends after some time into /root/aged.crt.
+func (c *cluster) writeAged(node *realhost.Host, left time.Duration) {
 	load := func(name string) tls.Certificate {
 		pair, err := tls.LoadX509KeyPair(node.Path(kubeadmPKI+name+".crt"), node.Path(kubeadmPKI+name+".key"))
 		if err != nil {
@@ -28,9 +35,29 @@ func (c *cluster) renewsKubeadmCertificates(code string, left time.Duration) {
 		c.t.Fatal(err)
 	}
 	node.Write("/root/aged.crt", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})))
-	const processes = "pgrep -f '^kube-(apiserver|controller-manager|scheduler) '"
-	node.Must(processes + " >processes; sha256sum /etc/kubernetes/{admin,controller-manager,scheduler}.conf >sums")
+}
+
+// letMusterRenew sets kubernetes.renewCertificates.
+func (c *cluster) letMusterRenew() {
+	var file, more map[string]any
+	err := errors.Join(yaml.Unmarshal([]byte(c.read(c.Dir+"/muster.yaml")), &file),
+		yaml.Unmarshal([]byte(c.block(guide, "Renew certificates", "yaml")), &more))
+	own, _ := file["kubernetes"].(map[string]any)
+	maps.Copy(more["kubernetes"].(map[string]any), own)
+	maps.Copy(file, more)
+	text, unwritten := yaml.Marshal(file)
+	if err := errors.Join(err, unwritten); err != nil {
+		c.t.Fatal(err)
+	}
+	c.Write("muster.yaml", string(text))
+}
+
+// renewsKubeadmCertificates lets the certificate of the kube-apiserver end after some time, and follows the finding.
+func (c *cluster) renewsKubeadmCertificates(code string, left time.Duration) {
+	node := c.nodes[0]
+	c.writeAged(node, left)
+	node.Must(controlPlaneProcesses + " >processes; sha256sum /etc/kubernetes/{admin,controller-manager,scheduler}.conf >sums")
 	c.diagnoses(code, "cat aged.crt >"+kubeadmPKI+"apiserver.crt")
 	c.settled(node)
-	node.Must("if " + processes + " | grep -xFf processes || sha256sum -c sums | grep OK; then exit 1; fi")
+	node.Must("if " + controlPlaneProcesses + " | grep -xFf processes || sha256sum -c sums | grep OK; then exit 1; fi")
 }

@@ -53,6 +53,7 @@ func TestLifecycle(t *testing.T) {
 		newClusterOf(t, true, 1).barImage()
 	})
 	t.Run("reboots", func(t *testing.T) { newCluster(t, true).rebootInTurn() })
+	t.Run("yearly", func(t *testing.T) { newCluster(t, true).yearlyJobs() })
 	t.Run("pod", func(t *testing.T) {
 		c := newCluster(t, true)
 		c.create("Stacked")
@@ -291,6 +292,7 @@ const (
 )
 
 func (c *cluster) renew() {
+	c.letMusterRenew()
 	c.changes(leafSums, func() { c.follow(guide, "Renew certificates") })
 	c.settled(c.nodes...)
 }

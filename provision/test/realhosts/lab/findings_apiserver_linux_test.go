@@ -50,6 +50,16 @@ func apiServerRows() []row {
 		},
 		says: "muster kubeadm upgrade",
 	}, {
+		code: "control-plane-version-skew", long: true,
+		cause: func(s *scene) {
+			s.startAPIServer(s.endpoints())
+			s.root(`mkdir -p /etc/kubernetes/manifests; for pod in kube-scheduler:v1.34.3 kube-apiserver:v1.34.0; do
+echo "{metadata: {name: ${pod%:*}, namespace: kube-system}, spec: {containers: [{name: c, image: 'localhost:1/$pod'}]}}" \
+  >/etc/kubernetes/manifests/skew-${pod%:*}.yaml; done`, 0)
+		},
+		says: "muster kubeadm upgrade v1.34.3", // TestLifecycle runs that script after an interrupted upgrade
+		fix:  fixOnHost(0, "rm /etc/kubernetes/manifests/skew-*"),
+	}, {
 		code: "apiserver-certificate-expires", long: true,
 		cause: func(s *scene) {
 			s.startAPIServer(s.endpoints())

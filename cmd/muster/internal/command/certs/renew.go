@@ -44,6 +44,9 @@ serves them before it continues with the next host.
 musterd reloads certificates without a restart. A server that does not is
 restarted while the others keep the quorum.
 
+With kubernetes.renewCertificates, renew also renews the certificates of kubeadm,
+and restarts the control plane one node at a time.
+
 With nothing due, renew only looks. The certificates keep their names until muster
 apply, or --all, gives them those of the inventory.
 

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"muster/cmd/muster/internal/cli"
@@ -26,13 +25,12 @@ import (
 	"muster/cmd/muster/internal/usage"
 	"muster/provision"
 	"muster/provision/inventory"
-	"muster/provision/remote"
 )
 
 type execFlags struct {
 	provision.ExecOptions
-	raw, stdin, rolling bool
-	returnTimeout       time.Duration
+	raw, stdin, rolling, drain bool
+	returnTimeout              time.Duration
 }
 
 // execOptions has the flags of muster exec, and what it works with.
@@ -61,8 +59,8 @@ func NewExecCommand(factory *cli.Factory) *cobra.Command {
 		Short:      "run a command on every host",
 		Example:    "  muster exec -- uptime\n  muster exec --rolling -- reboot",
 		Long: `exec runs a command as root on every host of the inventory, or on the given ones.
-It prints the output of each host when the command has ended there, each line
-with the name of the host. The exit code is 1 if the command fails on any host.
+It prints the output as it comes, each line with the name of the host.
+The exit code is 1 if the command fails on any host.
 A machine under kubernetes.apiservers is included only if it is named.
 
 Several arguments are a program and its arguments. A single argument is run by
@@ -78,12 +76,13 @@ exec refuses to reboot or stop a majority, or all kube-apiservers, at once.
 			`-o Dpkg::Options::=--force-confold -o DPkg::Lock::Timeout=600 upgrade && reboot'
     muster exec --rolling -- 'dnf -y --refresh upgrade && reboot'
 
-It takes one host at a time, the leader last, and prints the output as it comes.
+It takes one host at a time, the leader last.
 It begins with a host only while the others keep the quorum and its member would
 start again. It goes on when that member has caught up and the kube-apiservers
 are ready. It also waits for a scheduled reboot, and for the processes and the
 units of systemd-run that the command has left behind. It stops at the first
-failure, and prints the command for the remaining hosts. It drains no node.
+failure, and prints the command for the remaining hosts. With --drain it drains
+each node first, and uncordons it when it is ready again, unless it was cordoned before.
 It refuses to take the last kube-apiserver that works, or its last member.
 Clusters of one file with the same pki.dir are taken together. Other clusters follow
 one at a time, and it stops at the first that fails after the command has begun.`,
@@ -104,8 +103,9 @@ one at a time, and it stops at the first that fails after the command has begun.
 	f.BoolVar(&o.exec.raw, "raw", false, "print the standard output without the name of the host; into a file or pipe, byte for byte")
 	f.BoolVar(&o.exec.stdin, "stdin", false, "pass the standard input to the command")
 	f.BoolVar(&o.exec.rolling, "rolling", false, "take one host at a time, and keep the cluster working")
+	f.BoolVar(&o.exec.drain, "drain", false, "with --rolling, drain each node of Kubernetes first, and uncordon it afterwards")
 	f.Var(cli.NewDuration(&o.exec.returnTimeout, provision.DefaultReturnTimeout), "timeout",
-		"with --rolling, how long to wait for a host after the command has ended there")
+		"with --rolling, how long to wait for a drain, and for a host after the command has ended there")
 	f.BoolVarP(&o.flags.Yes, "yes", "y", false, "accept a pause that cannot be avoided, as with one member or one kube-apiserver")
 	o.flags.AddOutage(f, "that writes or the Kubernetes API fail while the hosts are away")
 	o.flags.AddRisks(f)
@@ -139,32 +139,8 @@ func (o *execOptions) run(ctx context.Context, hosts []string) error {
 	if err := o.exec.readStdin(o.io.In); err != nil {
 		return err
 	}
-	names := inventories.HostNames(cluster)
-	width := longest(names)
-	results := make([]provision.ExecResult, len(names))
 	copied := o.newRawCopy()
-	if copied != nil && len(names) == 1 {
-		o.exec.Stdout = copied
-	}
-	err = provision.Exec(ctx, cluster, o.runner.Options(ctx, o.flags, progress.Plain(o.io.Err)), o.exec.ExecOptions,
-		func(r provision.ExecResult) {
-			o.prompt.Question.RLock() // another host may be asking
-			defer o.prompt.Question.RUnlock()
-			results[slices.Index(names, r.Host)] = r
-			_ = o.io.Print.Line(nil, func(w io.Writer) {
-				switch {
-				case o.exec.Stdout != nil:
-					r.Lost -= copied.bytes - int64(len(r.Stdout))
-				case copied != nil:
-					copied.add(r)
-				case o.exec.raw:
-					fmt.Fprint(w, r.Stdout)
-				default:
-					printPrefixed(w, r.Host, width, r.Stdout)
-				}
-			})
-			_ = o.io.Print.Notice(nil, func(w io.Writer) { printExecErrors(w, r, width) })
-		})
+	results, err := o.runOnAll(ctx, cluster, copied)
 	if err != nil {
 		return err
 	}
@@ -181,6 +157,36 @@ func (o *execOptions) run(ctx context.Context, hosts []string) error {
 		return fmt.Errorf("%w on %s", errExecFailed, strings.Join(failed, ", "))
 	}
 	return copied.problem()
+}
+
+// runOnAll prints the output as it comes, and returns the results in the order of the hosts.
+func (o *execOptions) runOnAll(ctx context.Context, cluster *inventory.Cluster, copied *rawCopy) ([]provision.ExecResult, error) {
+	names := inventories.HostNames(cluster)
+	outputs := map[string]*hostOutput{}
+	for _, name := range names {
+		outputs[name] = o.newHostOutput(labelOf(name, longest(names)))
+	}
+	keeps := o.exec.raw && len(names) > 1 // lines without the name of their host must not mix
+	exec := o.exec.ExecOptions
+	exec.Output = func(host string) (stdout, stderr io.Writer) {
+		switch h := outputs[host]; {
+		case keeps:
+			return nil, &h.stderr
+		case copied != nil:
+			return copied, &h.stderr
+		default:
+			return &h.stdout, &h.stderr
+		}
+	}
+	results := make([]provision.ExecResult, len(names))
+	err := provision.Exec(ctx, cluster, o.runner.Options(ctx, o.flags, progress.Plain(o.io.Err)), exec, func(r provision.ExecResult) {
+		results[slices.Index(names, r.Host)] = r
+		outputs[r.Host].printEnd(r)
+		if keeps {
+			outputs[r.Host].printKept(r, copied)
+		}
+	})
+	return results, err
 }
 
 // guardQuorum refuses a command that takes the quorum from a serving cluster, or the last kube-apiserver from Kubernetes.
@@ -233,29 +239,4 @@ func withAPIServers(cluster *inventory.Cluster, names []string) *inventory.Clust
 		}
 	}
 	return &all
-}
-
-// printPrefixed prints each line of a text behind the name of the host.
-func printPrefixed(w io.Writer, host string, width int, text string) {
-	for line := range strings.Lines(text) {
-		fmt.Fprintf(w, "%-*s  %s\n", width, host, strings.TrimRight(line, "\r\n"))
-	}
-}
-
-func printExecErrors(w io.Writer, r provision.ExecResult, width int) {
-	prefixed := func(text string) { printPrefixed(w, r.Host, width, text) }
-	prefixed(r.Stderr)
-	if r.Lost > 0 {
-		prefixed(fmt.Sprintf("warning: the output is truncated after %s, %s are missing\nhint: pass --raw, and redirect the output into a file",
-			humanize.IBytes(remote.OutputLimit), humanize.IBytes(uint64(r.Lost))))
-	}
-	switch {
-	case r.Error != "":
-		prefixed("error: " + r.Error)
-		if r.Hint != "" {
-			prefixed("hint: " + r.Hint)
-		}
-	case r.ExitStatus != 0:
-		prefixed(fmt.Sprintf("exit status %d", r.ExitStatus))
-	}
 }

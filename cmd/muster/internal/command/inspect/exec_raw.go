@@ -15,9 +15,8 @@ import (
 
 // rawCopy is the output of exec --raw in a file or a pipe. It arrives byte for byte, or exec fails.
 type rawCopy struct {
-	out   io.Writer
-	bytes int64
-	err   error
+	out io.Writer
+	err error
 }
 
 // newRawCopy returns nil for JSON, and for a terminal, which control characters could change.
@@ -30,7 +29,6 @@ func (o *execOptions) newRawCopy() *rawCopy {
 
 // Write implements io.Writer. The first error is kept for problem.
 func (c *rawCopy) Write(p []byte) (int, error) {
-	c.bytes += int64(len(p))
 	if c.err != nil {
 		return 0, c.err
 	}
@@ -44,9 +42,8 @@ func (c *rawCopy) Write(p []byte) (int, error) {
 // add writes the output of one of several hosts, which was kept until its command had ended.
 func (c *rawCopy) add(r provision.ExecResult) {
 	_, _ = io.WriteString(c, r.Stdout) // problem has the error
-	if truncated := r.Lost > 0 && len(r.Stdout) == remote.OutputLimit; truncated && c.err == nil {
-		c.err = hint.Add(fmt.Errorf("the output of %s is truncated after %s", r.Host, humanize.IBytes(remote.OutputLimit)),
-			"name one host at a time; its output has no limit")
+	if isTruncated(r) && c.err == nil {
+		c.err = hint.Add(fmt.Errorf("the output of %s is truncated after %s", r.Host, humanize.IBytes(remote.OutputLimit)), oneHostHint)
 	}
 }
 

@@ -1,7 +1,6 @@
 package inspect
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -29,6 +28,8 @@ func checkRollingFlags(cmd *cobra.Command, exec execFlags) error {
 	switch given := cmd.Flags().Changed; {
 	case !exec.rolling && given("timeout"):
 		return usage.Error(errors.New("--timeout needs --rolling"), "add --rolling; without it, exec takes all hosts at once")
+	case !exec.rolling && exec.drain:
+		return usage.Error(errors.New("--drain needs --rolling"), "add --rolling; without it, exec takes all hosts at once")
 	case !exec.rolling && (given("parallel") || given("keep-going")):
 		return usage.Error(errors.New("--parallel and --keep-going need --rolling"), "add --rolling; without it, exec takes one cluster")
 	case exec.rolling && given("concurrency"):
@@ -93,27 +94,15 @@ func (o *execOptions) roll(ctx context.Context, run rollingRun, opts provision.O
 	if err != nil {
 		return nil, err
 	}
-	var stdout, stderr lineWriter
-	width := len(run.prefix) + longest(names)
+	var current *hostOutput
 	how := provision.RollingOptions{Hosts: run.hosts, Siblings: len(run.clusters) > 1, ReturnTimeout: o.exec.returnTimeout}
+	how.Drain = o.exec.drain
 	how.Output = func(host string) (io.Writer, io.Writer) {
-		host = run.prefix + host
-		stdout.print = func(text string) {
-			_ = o.io.Print.Line(nil, func(w io.Writer) {
-				if o.exec.raw {
-					fmt.Fprint(w, text)
-				} else {
-					printPrefixed(w, host, width, text)
-				}
-			})
-		}
-		stderr.print = func(text string) {
-			_ = o.io.Print.Notice(nil, func(w io.Writer) { printPrefixed(w, host, width, text) })
-		}
+		current = o.newHostOutput(labelOf(run.prefix+host, len(run.prefix)+longest(names)))
 		if run.copied != nil {
-			return run.copied, &stderr
+			return run.copied, &current.stderr
 		}
-		return &stdout, &stderr
+		return &current.stdout, &current.stderr
 	}
 	how.ConfirmPause = func(name string, voters int) (bool, error) {
 		text := fmt.Sprintf("cluster %s has %s, so writes pause while a host is away", name, textfmt.Count(voters, "member"))
@@ -129,8 +118,7 @@ func (o *execOptions) roll(ctx context.Context, run rollingRun, opts provision.O
 	results := []provision.ExecResult{}
 	opts.Accept = o.runner.Risks.Accept(o.flags, o.prompt.Ask)
 	err = provision.ExecRolling(ctx, run.clusters[0], opts, o.exec.ExecOptions, how, func(r provision.ExecResult) {
-		stdout.flush()
-		stderr.flush()
+		current.flush()
 		results = append(results, r)
 	})
 	return results, o.explainRolling(err)
@@ -185,7 +173,7 @@ func remainingCommand(flags operation.Flags, exec execFlags, hosts []string) str
 		name string
 		set  bool
 	}{
-		{"--as-login", exec.AsLogin}, {"--stdin", exec.stdin}, {"--yes", flags.Yes || len(flags.Outage) > 0},
+		{"--drain", exec.drain}, {"--as-login", exec.AsLogin}, {"--stdin", exec.stdin}, {"--yes", flags.Yes || len(flags.Outage) > 0},
 		{"--timeout=" + exec.returnTimeout.String(), exec.returnTimeout != provision.DefaultReturnTimeout},
 	} {
 		if flag.set {
@@ -196,30 +184,4 @@ func remainingCommand(flags operation.Flags, exec execFlags, hosts []string) str
 		words = append(words, "--"+operation.RiskFlag, strings.Join(flags.Risks, ","))
 	}
 	return shellword.Join(append(append(append(words, hosts...), "--"), exec.Command...)...)
-}
-
-// lineWriter prints whole lines, so that the name of the host can go before each.
-type lineWriter struct {
-	print func(text string)
-	rest  []byte
-}
-
-func (w *lineWriter) Write(p []byte) (int, error) {
-	const longLine = 64 << 10
-	w.rest = append(w.rest, p...)
-	if end := bytes.LastIndexByte(w.rest, '\n') + 1; end > 0 {
-		w.print(string(w.rest[:end]))
-		w.rest = w.rest[end:]
-	}
-	if len(w.rest) > longLine {
-		w.flush()
-	}
-	return len(p), nil
-}
-
-func (w *lineWriter) flush() {
-	if len(w.rest) > 0 {
-		w.print(string(w.rest))
-	}
-	w.rest = nil
 }

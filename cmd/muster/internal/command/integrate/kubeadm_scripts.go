@@ -73,7 +73,8 @@ func newKubeadmUpgradeCommand(factory *cli.Factory) *cobra.Command {
 	}
 	cmd := newScriptCommand(factory, keyless(script), "upgrade VERSION", "upgrade the control plane",
 		`Install the kubeadm of VERSION on the nodes first, and upgrade the kubelets afterwards.
-The script also renews all certificates of etcd, as kubeadm does with its own.
+The script first saves a snapshot, and prints the rollback. If it is interrupted, run it
+again. It also renews all certificates of etcd, as kubeadm does with its own.
 
 A node gets the patches again with which muster kubeadm init or join has created it.
 Name other patches in an UpgradeConfiguration: under apply for the first node, and
@@ -85,7 +86,7 @@ under node for the others. The script contains that file.`)
 // scriptProgram returns muster with the flags that a script needs to reach the hosts and the keys as this command would.
 func scriptProgram(cmd *cobra.Command) []string {
 	words := paste.Program("muster")
-	for _, name := range []string{"connect-timeout", "ca-identity"} {
+	for _, name := range []string{"connect-timeout", "ca-identity", "lock-timeout", "reason"} {
 		if flag := cmd.Flag(name); flag.Changed {
 			words = append(words, "--"+name, flag.Value.String())
 		}

@@ -27,6 +27,7 @@ var scripts string
 // ControlPlane is the control plane that uses a cluster.
 type ControlPlane struct {
 	cluster *inventory.Cluster
+	program []string
 	list    string // the key of the inventory that has the nodes
 	values  values
 }
@@ -52,6 +53,11 @@ type values struct {
 	// Patches is the directory in the configuration of Node, as a word of a shell.
 	Patches  string
 	Upgrades []upgrading
+	// Tag is that of the images of Version.
+	Tag       string
+	Snapshots []snapshotBefore
+	// Script is the subcommand of muster kubeadm.
+	Script string
 }
 
 type node struct {
@@ -63,7 +69,7 @@ type node struct {
 // For returns the control plane of a cluster. program is the command line of muster. With yes the
 // scripts ask no questions.
 func For(c *inventory.Cluster, program []string, yes bool) (ControlPlane, error) {
-	p := ControlPlane{cluster: c, list: "kubernetes.apiservers"}
+	p := ControlPlane{cluster: c, program: program, list: "kubernetes.apiservers"}
 	v := &p.values
 	v.Stacked, v.Yes = c.Topology == inventory.Stacked, yes
 	v.SavesKeys = c.Kubernetes != nil && c.Kubernetes.SaveKeys
@@ -156,10 +162,11 @@ func (p *ControlPlane) choose(name, hintIfAlone string) error {
 }
 
 func (p ControlPlane) render(script string) (string, error) {
-	t, err := template.New("").Parse(scripts)
+	t, err := template.New("").Funcs(template.FuncMap{"quote": shellword.Quote}).Parse(scripts)
 	if err != nil {
 		return "", err
 	}
+	p.values.Script = script
 	var text strings.Builder
 	err = t.ExecuteTemplate(&text, script, p.values)
 	return text.String(), err

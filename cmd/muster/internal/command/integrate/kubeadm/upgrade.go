@@ -2,11 +2,16 @@ package kubeadm
 
 import (
 	"fmt"
+	"path/filepath"
 	"regexp"
+	"slices"
+	"strings"
 
 	"go.yaml.in/yaml/v2"
 
 	"muster/cmd/muster/internal/usage"
+	"muster/provision"
+	"muster/provision/inventory"
 	"muster/templates/shellword"
 )
 
@@ -17,6 +22,12 @@ type upgrading struct {
 	Section string
 	// Patches is the directory in that field, as a word of a shell; empty if it has no patches.
 	Patches string
+}
+
+// snapshotBefore is the snapshot of one cluster before the upgrade. Its fields are words of a shell.
+type snapshotBefore struct {
+	// Muster is the command for the cluster, and File the path without the time and the extension.
+	Muster, File string
 }
 
 var versionShape = regexp.MustCompile(`^v?\d+\.\d+\.\d+[-+.0-9A-Za-z]*$`)
@@ -35,7 +46,13 @@ func (p ControlPlane) Upgrade(version, file string) (string, error) {
 	if err != nil {
 		return "", usage.Error(fmt.Errorf("read kubeadm's configuration %s: %w", file, err), "pass a file with an UpgradeConfiguration")
 	}
-	p.values.Version = version
+	p.values.Version, p.values.Tag = version, "v"+strings.ReplaceAll(strings.TrimPrefix(version, "v"), "+", "_")
+	for _, c := range append([]*inventory.Cluster{p.cluster}, p.cluster.Siblings()...) {
+		p.values.Snapshots = append(p.values.Snapshots, snapshotBefore{
+			Muster: shellword.Join(slices.Concat(p.program, []string{"-f", c.File(), "--cluster", c.Name})...),
+			File:   shellword.Join(filepath.Join(provision.BackupDir(c), "before-kubeadm-upgrade", c.Name+"-")),
+		})
+	}
 	for i, n := range p.values.Nodes {
 		u := upgrading{Name: n.Name, Section: "node"}
 		if i == 0 {
