@@ -2,9 +2,6 @@ package pki
 
 import (
 	"crypto"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/asn1"
@@ -102,35 +99,6 @@ func samePublicKey(a, b crypto.PublicKey) bool {
 	return ok && key.Equal(b)
 }
 
-// newKey returns a new private key in PEM.
-func newKey(a Algorithm) ([]byte, error) {
-	quietly()
-	_, key, err := csr.ParseRequest(&csr.CertificateRequest{KeyRequest: a.request()})
-	return key, err
-}
-
-func (a Algorithm) request() *csr.KeyRequest {
-	switch a {
-	case RSA2048:
-		return &csr.KeyRequest{A: "rsa", S: 2048}
-	case RSA4096:
-		return &csr.KeyRequest{A: "rsa", S: 4096}
-	default:
-		return &csr.KeyRequest{A: "ecdsa", S: 256}
-	}
-}
-
-// of says whether a public key is of this algorithm.
-func (a Algorithm) of(key crypto.PublicKey) bool {
-	switch k := key.(type) {
-	case *ecdsa.PublicKey:
-		return a == ECDSAP256 && k.Curve == elliptic.P256()
-	case *rsa.PublicKey:
-		return a == RSA2048 && k.N.BitLen() == 2048 || a == RSA4096 && k.N.BitLen() == 4096
-	}
-	return false
-}
-
 // selfSign returns the certificate of a new CA that has the given key. It has
 // what kubeadm's has, the name of the CA among the names included. cfssl leaves
 // the names out of every CA, but not an extension that a profile admits.
@@ -174,9 +142,8 @@ const dnsNameTag = 2
 
 // issue makes a key and a certificate for it.
 func (ca authority) issue(want leaf, algorithm Algorithm, now time.Time, lifetime time.Duration) (Pair, error) {
-	quietly()
-	request, key, err := csr.ParseRequest(&csr.CertificateRequest{
-		CN: want.commonName, Names: want.subject(), Hosts: want.namesUnder(ca.chain()...), KeyRequest: algorithm.request(),
+	request, key, err := algorithm.generate(csr.CertificateRequest{
+		CN: want.commonName, Names: want.subject(), Hosts: want.namesUnder(ca.chain()...),
 	})
 	if err != nil {
 		return Pair{}, err
@@ -245,7 +212,7 @@ func (ca authority) misfitCert(cert *x509.Certificate, _ []byte, want leaf, algo
 	switch {
 	case cert.CheckSignatureFrom(ca.cert) != nil:
 		return "signed by another CA"
-	case !algorithm.of(cert.PublicKey):
+	case algorithm != "" && AlgorithmOf(cert) != algorithm:
 		return "its key is not " + string(algorithm)
 	case cert.Subject.CommonName != want.commonName:
 		return fmt.Sprintf("made for %q", cert.Subject.CommonName)

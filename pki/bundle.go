@@ -12,18 +12,13 @@ import (
 	"time"
 )
 
-// Algorithm is the kind of private key to make. kubeadm loads these only.
-type Algorithm string
-
-const (
-	ECDSAP256 Algorithm = "ecdsa-p256" // ECDSA on the curve P-256
-	RSA2048   Algorithm = "rsa-2048"   // RSA with 2048 bits
-	RSA4096   Algorithm = "rsa-4096"   // RSA with 4096 bits
-)
-
 // Spec says which certificates a cluster needs.
 type Spec struct {
+	// Algorithm is that of all new keys, and a leaf with another one is replaced. If it is empty, a new key is like the one
+	// that it replaces, and a further leaf like the other leaves, or else like its CA. The last choice is ECDSAP256.
 	Algorithm Algorithm
+	// AdoptedCA and AdoptedLeaf are those of an etcd that is adopted. They count for keys that the directory lacks.
+	AdoptedCA, AdoptedLeaf Algorithm
 	// CALifetime and LeafLifetime run from now; NotBefore lies five minutes
 	// further back. A leaf is cut short rather than outlive its CA.
 	CALifetime   time.Duration
@@ -93,9 +88,7 @@ func (e *Error) Hint() string { return e.hint }
 
 // check reports what would make the spec unsafe or useless.
 func (s Spec) check() error {
-	switch s.Algorithm {
-	case ECDSAP256, RSA2048, RSA4096:
-	default:
+	if s.Algorithm != "" && s.Algorithm.request() == nil {
 		return fmt.Errorf("create certificates: unknown key algorithm %q", s.Algorithm)
 	}
 	if s.CALifetime <= 0 || s.LeafLifetime <= 0 {

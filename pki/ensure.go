@@ -171,7 +171,7 @@ func (r *issuing) loadCA() error {
 		key = nil // were it there, it would not be used
 	}
 	if noKey && noCert {
-		if key, err = newKey(r.spec.Algorithm); err != nil {
+		if key, err = newKey(r.spec.caAlgorithm(nil)); err != nil {
 			return fmt.Errorf("create the CA key: %w", err)
 		}
 		if err := r.dir.write(caKey, key, secretMode); err != nil {
@@ -231,7 +231,7 @@ func (r *issuing) leaf(want leaf) (Pair, error) {
 	if err := r.unlock(); err != nil {
 		return Pair{}, fmt.Errorf("create the certificate %s (%s): %w", want.certPath(), reason, err)
 	}
-	pair, err = r.ca.issue(want, r.spec.Algorithm, r.now, r.spec.LeafLifetime)
+	pair, err = r.ca.issue(want, r.dir.leafAlgorithm(r.spec, want), r.now, r.spec.LeafLifetime)
 	if err != nil {
 		return Pair{}, fmt.Errorf("create the certificate %s: %w", want.certPath(), err)
 	}

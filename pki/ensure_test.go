@@ -476,7 +476,7 @@ func TestKeyIsClosedToOthers(t *testing.T) {
 
 func TestBadSpecs(t *testing.T) {
 	for name, spoil := range map[string]func(*Spec){
-		"unknown algorithm":  func(s *Spec) { s.Algorithm = "ed25519" },
+		"unknown algorithm":  func(s *Spec) { s.Algorithm = "dsa" },
 		"no lifetime":        func(s *Spec) { s.LeafLifetime = 0 },
 		"path as a name":     func(s *Spec) { s.Hosts[1].Name = "../../etc" },
 		"nested path":        func(s *Spec) { s.Hosts[1].Name = "a/b" },

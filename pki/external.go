@@ -131,7 +131,7 @@ func (r *issuing) request(want leaf) error {
 	quietly()
 	key, err := r.dir.read(want.keyPath())
 	if errors.Is(err, fs.ErrNotExist) {
-		if key, err = newKey(r.spec.Algorithm); err == nil {
+		if key, err = newKey(r.dir.leafAlgorithm(r.spec, want)); err == nil {
 			err = r.dir.write(want.keyPath(), key, secretMode)
 		}
 	}

@@ -26,6 +26,7 @@ const (
 	LimitPeerCNs
 	LimitPeerNames
 	LimitClientNames
+	LimitMaxVersion
 )
 
 // Conflict is a certificate that a member could not use, or would refuse.
@@ -50,7 +51,8 @@ func (b Bundle) Conflicts(spec Spec, host string, limits Limits) (found []Confli
 		pair := want.load(b)
 		cert, err := tls.X509KeyPair(pair.Cert, pair.Key)
 		if err != nil { // it is still to be issued
-			if cert, err = ca.issueForTLS(want, spec.Algorithm, now); err != nil {
+			algorithm := spec.leafAlgorithm(want, func(l leaf) []byte { return l.load(b).Cert }, b.CA)
+			if cert, err = ca.issueForTLS(want, algorithm, now); err != nil {
 				return nil, err
 			}
 		}
@@ -80,6 +82,7 @@ func (l Limits) judgesOf(want leaf, host string) (limits []Limit) {
 		LimitPeerCNs:      otherPeer && len(l.PeerCNs) > 0,
 		LimitPeerNames:    otherPeer && len(l.PeerNames) > 0,
 		LimitClientNames:  want.path == healthcheckClient && len(l.ClientNames) > 0,
+		LimitMaxVersion:   own && l.MaxVersion == tls.VersionTLS12,
 	} {
 		if applies {
 			limits = append(limits, Limit(limit))
@@ -91,13 +94,16 @@ func (l Limits) judgesOf(want leaf, host string) (limits []Limit) {
 // objection says why a certificate does not pass a limit, or "".
 func (l Limits) objection(limit Limit, cert tls.Certificate) string {
 	isFor := func(name string) bool { return cert.Leaf.VerifyHostname(name) == nil }
+	needsTLS13 := cert.Leaf.PublicKeyAlgorithm == x509.MLDSA // the cipher suites do not apply to it
 	switch {
 	case limit == LimitPeerCNs && !slices.Contains(l.PeerCNs, cert.Leaf.Subject.CommonName):
 		return "has the common name " + cert.Leaf.Subject.CommonName
 	case limit == LimitPeerNames && !slices.ContainsFunc(l.PeerNames, isFor),
 		limit == LimitClientNames && !slices.ContainsFunc(l.ClientNames, isFor):
 		return "has none of these names"
-	case limit == LimitCipherSuites && !l.negotiates(cert):
+	case limit == LimitMaxVersion && needsTLS13:
+		return "has an ML-DSA key, which needs TLS 1.3"
+	case limit == LimitCipherSuites && !needsTLS13 && !l.negotiates(cert):
 		return fmt.Sprintf("has an %v key, which none of these suites can use", cert.Leaf.PublicKeyAlgorithm)
 	}
 	return ""

@@ -2,6 +2,7 @@ package pki
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -106,6 +107,6 @@ func renews(spec Spec, theirs, ours []byte, now time.Time) bool {
 		return false
 	}
 	sameCA := bytes.Equal(installed.RawIssuer, kept.RawIssuer) && bytes.Equal(installed.AuthorityKeyId, kept.AuthorityKeyId)
-	likeOurs := installed.SerialNumber.BitLen() > kubeadmSerialBits && spec.Algorithm.of(installed.PublicKey)
+	likeOurs := installed.SerialNumber.BitLen() > kubeadmSerialBits && AlgorithmOf(installed) == cmp.Or(spec.Algorithm, AlgorithmOf(kept))
 	return sameCA && installed.NotBefore.After(kept.NotBefore) && (likeOurs || !spec.RenewedOnHosts)
 }

@@ -113,7 +113,7 @@ func (s *Store) StartRotation(ctx context.Context, spec Spec) ([]Change, error) 
 		if err != nil {
 			return err
 		}
-		key, cert, err := s.nextCA(d, spec)
+		key, cert, err := s.nextCA(d, spec, spec.caAlgorithm(bundle))
 		if err != nil {
 			return fmt.Errorf("create the new CA: %w", err)
 		}
@@ -128,8 +128,8 @@ func (s *Store) StartRotation(ctx context.Context, spec Spec) ([]Change, error) 
 
 // nextCA creates the new CA, and returns its decrypted key and its certificate. The key is kept the
 // way the present one is. One that is there already is replaced: it is unknown who has it.
-func (s *Store) nextCA(d directory, spec Spec) (key, cert []byte, err error) {
-	if key, err = newKey(spec.Algorithm); err != nil {
+func (s *Store) nextCA(d directory, spec Spec, algorithm Algorithm) (key, cert []byte, err error) {
+	if key, err = newKey(algorithm); err != nil {
 		return nil, nil, err
 	}
 	kept, err := s.vault.like(d, key)
@@ -179,7 +179,7 @@ func (s *Store) nextClient(d directory, spec Spec, key, cert []byte) error {
 	}
 	run := &issuing{dir: d, ca: ca}
 	want := leaf{path: nextClient, role: Client, commonName: HealthcheckUser, usages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
-	pair, err := ca.issue(want, spec.Algorithm, s.now(), spec.LeafLifetime)
+	pair, err := ca.issue(want, d.leafAlgorithm(spec, want), s.now(), spec.LeafLifetime)
 	if err != nil {
 		return err
 	}

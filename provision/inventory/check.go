@@ -113,13 +113,9 @@ func (d *document) checkPKI(p PKI) {
 		d.problem(field, fmt.Sprintf("a leafLifetime of %s is longer than the caLifetime of %s", p.LeafLifetime, p.CALifetime),
 			"write a leafLifetime that is not longer than the caLifetime")
 	}
-	if field := "pki.keyAlgorithm"; d.given(field) {
-		switch p.KeyAlgorithm {
-		case ECDSAP256, RSA2048, RSA4096:
-		default:
-			d.problem(field, fmt.Sprintf("%q is not supported by every Kubernetes component", printable(string(p.KeyAlgorithm))),
-				fmt.Sprintf("write %s, %s or %s", ECDSAP256, RSA2048, RSA4096))
-		}
+	if field := "pki.keyAlgorithm"; d.given(field) && !slices.Contains(keyAlgorithms, p.KeyAlgorithm) {
+		d.problem(field, fmt.Sprintf("%q is not supported by every Kubernetes component", printable(string(p.KeyAlgorithm))),
+			"write one of "+strings.Trim(fmt.Sprint(keyAlgorithms), "[]")+", or remove the line to keep the present algorithm")
 	}
 	for i, san := range p.ExtraSANs {
 		field := element("pki.extraSANs", i)

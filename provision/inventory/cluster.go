@@ -48,11 +48,23 @@ type KeyAlgorithm string
 const (
 	// ECDSAP256 is ECDSA on the curve P-256.
 	ECDSAP256 KeyAlgorithm = "ecdsa-p256"
+	// ECDSAP384 is ECDSA on the curve P-384.
+	ECDSAP384 KeyAlgorithm = "ecdsa-p384"
 	// RSA2048 is RSA with a modulus of 2048 bits.
 	RSA2048 KeyAlgorithm = "rsa-2048"
+	// RSA3072 is RSA with a modulus of 3072 bits.
+	RSA3072 KeyAlgorithm = "rsa-3072"
 	// RSA4096 is RSA with a modulus of 4096 bits.
 	RSA4096 KeyAlgorithm = "rsa-4096"
+	// MLDSA44 is the post-quantum ML-DSA-44.
+	MLDSA44 KeyAlgorithm = "ml-dsa-44"
+	// MLDSA65 is the post-quantum ML-DSA-65.
+	MLDSA65 KeyAlgorithm = "ml-dsa-65"
+	// MLDSA87 is the post-quantum ML-DSA-87.
+	MLDSA87 KeyAlgorithm = "ml-dsa-87"
 )
+
+var keyAlgorithms = []KeyAlgorithm{ECDSAP256, ECDSAP384, RSA2048, RSA3072, RSA4096, MLDSA44, MLDSA65, MLDSA87}
 
 // Cluster is the inventory of one cluster. Load fills in every default and
 // merges the cluster-wide ssh and server settings into each host, so that
@@ -240,8 +252,8 @@ type PKI struct {
 	// LeafLifetime is how long the other certificates are valid, but never
 	// longer than the CA certificate. Defaults to 1 year.
 	LeafLifetime Lifetime `yaml:"leafLifetime,omitempty" json:"leafLifetime,omitempty"`
-	// KeyAlgorithm is the type of new private keys: ecdsa-p256, rsa-2048 or
-	// rsa-4096. Defaults to ecdsa-p256.
+	// KeyAlgorithm is the type of new private keys. ML-DSA needs Kubernetes 1.38, and TLS 1.3 with ML-DSA in every
+	// other client. Defaults to that of the present keys, or else ecdsa-p256.
 	KeyAlgorithm KeyAlgorithm `yaml:"keyAlgorithm,omitempty" json:"keyAlgorithm,omitempty"`
 	// ExtraSANs are IP addresses and DNS names to add to the server and peer
 	// certificates of every host.

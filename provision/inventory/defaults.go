@@ -29,7 +29,6 @@ func (d *document) fillDefaults(c *Cluster) {
 	fill(&c.PKI.Dir, c.Name+"-pki")
 	fill(&c.PKI.CALifetime, DefaultCALifetime)
 	fill(&c.PKI.LeafLifetime, DefaultLeafLifetime)
-	fill(&c.PKI.KeyAlgorithm, ECDSAP256)
 	c.PKI.Dir = d.expandPath(c.PKI.Dir)
 	for i, name := range c.PKI.ExtraSANs {
 		c.PKI.ExtraSANs[i] = strings.TrimSuffix(name, ".")

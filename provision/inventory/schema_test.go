@@ -104,7 +104,11 @@ func mapType(t reflect.Type) *jsonschema.Schema {
 	case reflect.TypeFor[Topology]():
 		return &jsonschema.Schema{Type: "string", Enum: []any{External, Stacked}}
 	case reflect.TypeFor[KeyAlgorithm]():
-		return &jsonschema.Schema{Type: "string", Enum: []any{ECDSAP256, RSA2048, RSA4096}}
+		s := &jsonschema.Schema{Type: "string"}
+		for _, a := range keyAlgorithms {
+			s.Enum = append(s.Enum, a)
+		}
+		return s
 	case reflect.TypeFor[Percent]():
 		return &jsonschema.Schema{OneOf: []*jsonschema.Schema{{Type: "integer", Minimum: "0", Maximum: "90"}, variable}}
 	case reflect.TypeFor[int](): // a port

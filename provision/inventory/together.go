@@ -109,6 +109,7 @@ func (t *together) certificates(c, earlier *Cluster) {
 	}
 	own, theirs := c.PKI, earlier.PKI
 	own.ExtraSANs, theirs.ExtraSANs = nil, nil
+	own.KeyAlgorithm, theirs.KeyAlgorithm = cmp.Or(own.KeyAlgorithm, ECDSAP256), cmp.Or(theirs.KeyAlgorithm, ECDSAP256)
 	if !reflect.DeepEqual(own, theirs) {
 		t.problem(c, "pki", "the settings differ from those of cluster "+earlier.place()+", which has the same pki.dir", "write the same settings under pki in both documents; only extraSANs may differ")
 	}

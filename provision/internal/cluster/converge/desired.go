@@ -27,6 +27,8 @@ type Desired struct {
 
 	// Bundle has the certificates of the workstation. Those that do not exist yet are empty.
 	Bundle pki.Bundle
+	// AdoptedCA and AdoptedLeaf are as in pki.Spec.
+	AdoptedCA, AdoptedLeaf pki.Algorithm
 
 	bootstraps map[string]desired.Bootstrap
 	images     map[string]string // names of the container images, by host
@@ -131,6 +133,7 @@ func (s *Desired) Created(bundle pki.Bundle, made []pki.Change) error {
 func (s *Desired) certificateSpec() pki.Spec {
 	spec := desired.Certificates(s.Cluster)
 	spec.PostponeRenewal = len(s.Replaces) > 0
+	spec.AdoptedCA, spec.AdoptedLeaf = s.AdoptedCA, s.AdoptedLeaf
 	return spec
 }
 

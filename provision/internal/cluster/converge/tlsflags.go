@@ -28,12 +28,13 @@ func (s *Servers) checkTLSFlags() error {
 			flag, fix := flagOfLimit(c.Limit, s.Hosts)
 			found.Add(h.Name, fmt.Sprintf("TLS would fail with %s under server.flags: %s", flag, c.Reason), fix)
 		}
-		if len(conflicts) > 0 {
+		if len(conflicts) > 0 || len(limits.CipherSuites) == 0 {
 			continue
 		}
 		// TLS 1.3 has suites of its own, so the cluster works.
 		older := pki.Limits{CipherSuites: limits.CipherSuites, MaxVersion: tls.VersionTLS12}
 		conflicts, _ = s.desired.Bundle.Conflicts(s.desired.certificateSpec(), h.Name, older) // the first call had no error
+		conflicts = slices.DeleteFunc(conflicts, func(c pki.Conflict) bool { return c.Limit != pki.LimitCipherSuites })
 		if len(conflicts) > 0 {
 			flag, fix := flagOfLimit(pki.LimitCipherSuites, s.Hosts)
 			h.Warn(fmt.Sprintf("with %s under server.flags, only clients with TLS 1.3 can connect: %s; %s", flag, conflicts[0].Reason, fix))
@@ -68,6 +69,8 @@ func flagOfLimit(limit pki.Limit, hosts []*engine.Host) (flag, fix string) {
 	switch limit {
 	case pki.LimitCipherSuites:
 		return "cipher-suites", "add a suite with that kind of key in its name, or set pki.keyAlgorithm to match the suites"
+	case pki.LimitMaxVersion:
+		return "tls-max-version", "remove the flag and use a server with TLS 1.3, or set another pki.keyAlgorithm"
 	case pki.LimitPeerCNs:
 		return "peer-cert-allowed-cn", "remove the flag, or list the name of each member: " + strings.Join(engine.Names(hosts), ",")
 	case pki.LimitPeerNames:

@@ -130,6 +130,7 @@ func (a *Adoption) Survey(ctx context.Context) error {
 	if err := a.examination().leaveOutNew(); err != nil {
 		return err
 	}
+	a.Desired.AdoptedCA, a.Desired.AdoptedLeaf = a.examination().oldAlgorithms()
 	bundle, _, err := a.PKI.Examine(desired.Certificates(a.Cluster))
 	if err != nil {
 		return engine.Local(err)

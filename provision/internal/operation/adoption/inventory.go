@@ -53,7 +53,8 @@ func InventoryOf(hosts *inventory.Cluster, a *Adoption, server string, topology 
 			port++
 		}
 		one.Server.MetricsPort = other(port, inventory.DefaultMetricsPort)
-		if suites := carried["cipher-suites"]; suites != "" && !strings.Contains(suites, "ECDSA") {
+		// Otherwise the new keys are like the old ones, which work with these suites.
+		if suites := carried["cipher-suites"]; suites != "" && !strings.Contains(suites, "ECDSA") && old.leafAlgorithm() == "" {
 			f.Inventory.PKI.KeyAlgorithm = inventory.RSA2048
 		}
 		one.Server.MetricsAddress, one.Server.DataDir = old.MetricsAddress(), newDataDir(old, server, topology)

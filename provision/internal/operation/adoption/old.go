@@ -47,6 +47,7 @@ type Old struct {
 	client      pki.Pair
 	clientFiles oldetcd.Pair
 	serverCert  []byte
+	peerCert    []byte
 	names       []string // in the server and peer certificates
 	keyFiles    []string // may have the CA key
 	sharedCA    bool     // with Kubernetes
@@ -114,11 +115,11 @@ func (o *Old) readCertificates(ctx context.Context, h *engine.Host) error {
 	if err != nil {
 		return err
 	}
-	o.CACert, o.serverCert = files[o.CA()], files[o.Flags["cert-file"]]
+	o.CACert, o.serverCert, o.peerCert = files[o.CA()], files[o.Flags["cert-file"]], files[o.Flags["peer-cert-file"]]
 	if o.CA() != "" && len(o.CACert) == 0 && !h.Facts.Adoption.Done {
 		return fmt.Errorf("%s: %s sets the CA %s, which does not exist", h.Name, o.Source, o.CA())
 	}
-	o.names = namesIn(o.serverCert, files[o.Flags["peer-cert-file"]])
+	o.names = namesIn(o.serverCert, o.peerCert)
 	o.OnePeerCA = bytes.Equal(files[o.PeerCA()], o.CACert)
 	o.clientFiles = pairs[0] // where an operator can put one
 	for _, p := range slices.Backward(pairs) {

@@ -56,7 +56,7 @@ func (a examination) losses(h *engine.Host) (lost []string) {
 	if keys := oldetcd.Dropped(old.Resources, h.Server.Resources); len(keys) > 0 {
 		lost = append(lost, fmt.Sprintf("the old member has %s; the new one has only what server.resources says", strings.Join(keys, ", ")))
 	}
-	return append(lost, a.surroundings(h, old)...)
+	return slices.Concat(lost, a.keyChanges(h, old), a.surroundings(h, old))
 }
 
 // tuning matches the settings of a unit that muster's unit does not have.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/pki"
+	"muster/pki/pemfile"
 	"muster/provision/base/clock"
 	"muster/provision/etcdclient"
 	"muster/provision/hint"
@@ -242,7 +243,17 @@ func (r *Rotation) StartRotation(ctx context.Context) error {
 		return err
 	}
 	r.warnOfOtherCAs()
+	r.warnOfOtherAlgorithm()
 	return r.restoreTrust(ctx)
+}
+
+// warnOfOtherAlgorithm speaks while the old CA still signs: a client may be unable to use the new one.
+func (r *Rotation) warnOfOtherAlgorithm() {
+	from, to := pki.AlgorithmOf(pemfile.Leaf(r.CA.OldCA)), pki.AlgorithmOf(pemfile.Leaf(r.CA.NewCA))
+	if r.CA.Phase == pki.Trusting && from != to {
+		r.Report(engine.Warning, "new CA", "",
+			fmt.Sprintf("the CA key changes from %s to %s; pki.keyAlgorithm chooses the algorithm", from, to))
+	}
 }
 
 // readRotation reads where the rotation is, and the certificates. What a killed

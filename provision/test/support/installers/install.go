@@ -4,6 +4,7 @@
 package installers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,6 +34,8 @@ type Cluster struct {
 	Flags map[string]string
 	// ExtraSANs are further names in the certificates of the members.
 	ExtraSANs []string
+	// Algorithm is that of all keys; empty for the default of the installer.
+	Algorithm pki.Algorithm
 }
 
 // Install installs and starts the members. A host that kubeadm's etcd is
@@ -42,7 +45,7 @@ func (c Cluster) Install(ctx context.Context) (pki.Bundle, error) {
 	if c.Installer == oldetcd.Kubeadm {
 		algorithm = pki.RSA2048 // as it has them by default; they take a while to make
 	}
-	spec := pki.Spec{Algorithm: algorithm, CALifetime: 10 * year, LeafLifetime: year}
+	spec := pki.Spec{Algorithm: cmp.Or(c.Algorithm, algorithm), CALifetime: 10 * year, LeafLifetime: year}
 	for _, h := range c.Hosts {
 		spec.Hosts = append(spec.Hosts, pki.Host{Name: h.Name(), SANs: append([]string{h.Address()}, c.ExtraSANs...)})
 	}
