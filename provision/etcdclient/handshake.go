@@ -59,9 +59,14 @@ func TryHandshake(ctx context.Context, endpoint string, pair pki.Pair, dial Dial
 	if err != nil {
 		return Handshake{}, fmt.Errorf("read the client certificate: %w", err)
 	}
-	// In TLS 1.2 the handshake ends with the member's verdict on ours.
-	h, err := shake(ctx, endpoint, cert, tls.VersionTLS12, dial)
-	if saysAlert(err, "protocol version") {
+	// In TLS 1.2 the handshake ends with the member's verdict on ours. ML-DSA needs TLS 1.3, and a member
+	// with such a key reports that only as an internal error.
+	var h Handshake
+	needsTLS13 := cert.Leaf.PublicKeyAlgorithm == x509.MLDSA
+	if !needsTLS13 {
+		h, err = shake(ctx, endpoint, cert, tls.VersionTLS12, dial)
+	}
+	if needsTLS13 || isAlert(err) {
 		h, err = shake(ctx, endpoint, cert, tls.VersionTLS13, dial)
 	}
 	if err != nil {
@@ -112,10 +117,9 @@ func shake(ctx context.Context, endpoint string, cert tls.Certificate, version u
 	})
 	err = conn.HandshakeContext(ctx)
 	if err == nil && version == tls.VersionTLS13 {
-		if err = conn.SetReadDeadline(time.Now().Add(verdictTimeout)); err == nil {
-			_, err = conn.Read(make([]byte, 1))
-		}
-		if !isAlert(err) {
+		// A connection through SSH has no deadlines.
+		defer time.AfterFunc(verdictTimeout, func() { _ = raw.Close() }).Stop()
+		if _, err = conn.Read(make([]byte, 1)); !isAlert(err) {
 			err = nil // it said nothing about the certificate
 		}
 	}

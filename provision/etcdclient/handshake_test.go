@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"net"
 	"path/filepath"
 	"strings"
@@ -16,10 +17,16 @@ import (
 // authorities returns what two CAs have issued.
 func authorities(t *testing.T) (own, other pki.Bundle) {
 	t.Helper()
-	spec := pki.Spec{Algorithm: pki.ECDSAP256, CALifetime: 24 * time.Hour, LeafLifetime: time.Hour, Hosts: []pki.Host{{Name: "a"}}}
+	return authoritiesWith(t, pki.ECDSAP256, pki.ECDSAP256)
+}
+
+func authoritiesWith(t *testing.T, algorithms ...pki.Algorithm) (own, other pki.Bundle) {
+	t.Helper()
+	spec := pki.Spec{CALifetime: 24 * time.Hour, LeafLifetime: time.Hour, Hosts: []pki.Host{{Name: "a"}}}
 	bundles := make([]pki.Bundle, 2)
 	for i := range bundles {
 		var err error
+		spec.Algorithm = algorithms[i]
 		if bundles[i], _, err = pki.Open(filepath.Join(t.TempDir(), "pki"), pki.Keys{}).Ensure(t.Context(), spec); err != nil {
 			t.Fatal(err)
 		}
@@ -60,8 +67,14 @@ func listen(t *testing.T, b pki.Bundle, change func(*tls.Config)) string {
 }
 
 func dialer(ctx context.Context, network, address string) (net.Conn, error) {
-	return (&net.Dialer{}).DialContext(ctx, network, address)
+	conn, err := (&net.Dialer{}).DialContext(ctx, network, address)
+	return withoutDeadline{conn}, err
 }
+
+// withoutDeadline is like a connection through SSH.
+type withoutDeadline struct{ net.Conn }
+
+func (withoutDeadline) SetReadDeadline(time.Time) error { return errors.ErrUnsupported }
 
 // A handshake tells what is served and whether a client's CA is known there,
 // whichever version of TLS is spoken.
@@ -145,5 +158,19 @@ func TestShakeWithoutTLS(t *testing.T) {
 	defer silent.Close() //nolint:errcheck // nothing is lost
 	if _, err := TryHandshake(ctx, "https://"+silent.Addr().String(), own.HealthcheckClient, dialer); err == nil {
 		t.Error("a silent port was judged")
+	}
+}
+
+// While the algorithm changes, either end alone can have an ML-DSA key.
+func TestShakeWithMLDSA(t *testing.T) {
+	quantum, classical := authoritiesWith(t, pki.MLDSA44, pki.ECDSAP256)
+	for name, test := range map[string]struct {
+		server, client pki.Bundle
+		stranger       bool
+	}{"both": {quantum, quantum, false}, "server": {quantum, classical, true}, "client": {classical, quantum, true}} {
+		h, err := TryHandshake(t.Context(), listen(t, test.server, func(*tls.Config) {}), test.client.HealthcheckClient, dialer)
+		if err != nil || h.Stranger != test.stranger || !h.ServedBy(test.server.CA) {
+			t.Errorf("%s: stranger %t, %v", name, h.Stranger, err)
+		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"muster/provision/test/support/installers"
 )
 
-func (l *lab) mustHaveKeys(when string, want pki.Algorithm) {
+func (l *lab) mustHaveAlgorithm(when string, want pki.Algorithm) {
 	l.t.Helper()
 	for _, name := range []string{"ca.crt", "hosts/controller-0/server.crt", "hosts/controller-0/peer.crt", "apiserver-etcd-client.crt"} {
 		text, err := os.ReadFile(filepath.Join(l.cluster.PKI.Dir, name))
@@ -41,14 +41,14 @@ func TestAdoptedKeysKeepTheirAlgorithm(t *testing.T) {
 	}
 	a.load("")
 	a.mustAdopt()
-	a.mustHaveKeys("after adopt", pki.MLDSA87)
+	a.mustHaveAlgorithm("after adopt", pki.MLDSA87)
 	a.rotate("")
-	a.mustHaveKeys("after rotate-ca", pki.MLDSA87)
+	a.mustHaveAlgorithm("after rotate-ca", pki.MLDSA87)
 
 	a.load(other)
 	a.mustApply()
 	a.rotate("")
-	a.mustHaveKeys("after a choice", pki.ECDSAP384)
+	a.mustHaveAlgorithm("after a choice", pki.ECDSAP384)
 	namesChange := func(text string) bool { return strings.Contains(text, "the CA key changes from ml-dsa-87 to ecdsa-p384") }
 	if warnings := a.events.texts(engine.Warning); !slices.ContainsFunc(warnings, namesChange) {
 		t.Errorf("the warnings of rotate-ca: %q", warnings)
