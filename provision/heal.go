@@ -3,6 +3,7 @@ package provision
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"muster/provision/hint"
@@ -17,8 +18,10 @@ type Healing struct {
 	// Replaced are the hosts whose member had damaged data and was replaced.
 	Replaced []string `json:"replaced"`
 	// Renewed is how many changes the renewal of certificates needed; 0 if none was due.
-	Renewed int    `json:"renewed"`
-	Status  Status `json:"status"`
+	Renewed int `json:"renewed"`
+	// Defragmented are the hosts whose etcd was defragmented, in that order.
+	Defragmented []string `json:"defragmented,omitempty"`
+	Status       Status   `json:"status"`
 }
 
 // ErrHealOff is returned for a cluster that may not be repaired without a person.
@@ -26,7 +29,8 @@ var ErrHealOff = hint.Add(errors.New("the inventory does not allow automatic rep
 
 // Heal repairs what needs no decision of a person. It replaces the members whose data is damaged,
 // one after the other and while the others have a quorum, and renews the certificates that are
-// due. It makes no other change: if the hosts differ from the inventory, no member is replaced.
+// due. It defragments the members of an etcd whose files are mostly free, while the cluster tolerates a failure.
+// It makes no other change: if the hosts differ from the inventory, no member is replaced.
 func Heal(ctx context.Context, cluster *inventory.Cluster, o Options) (*Healing, error) {
 	if !cluster.Heal {
 		return nil, ErrHealOff
@@ -58,6 +62,9 @@ func Heal(ctx context.Context, cluster *inventory.Cluster, o Options) (*Healing,
 			return nil, err
 		}
 		healing.Renewed = report.Changes
+	}
+	if healing.Defragmented, err = defragment(ctx, cluster, o); err != nil {
+		return nil, err
 	}
 	if err = watch.lookAgain(ctx); err == nil && o.Unattended {
 		err = watch.confirm(ctx)
@@ -106,4 +113,19 @@ func findDamaged(ctx context.Context, cluster *inventory.Cluster, o Options) (st
 		return "", withJournals(ctx, s.Run, err)
 	}
 	return heal.FindDamaged(ctx, s, unreachable)
+}
+
+// defragment returns the hosts whose etcd it has defragmented. musterd frees its disk space by itself.
+func defragment(ctx context.Context, cluster *inventory.Cluster, o Options) ([]string, error) {
+	if !slices.ContainsFunc(cluster.Hosts, func(h inventory.Host) bool { return h.Server.Binary != "" }) {
+		return nil, nil
+	}
+	s, unreachable, err := beginAsking(ctx, "heal", cluster, o)
+	if err != nil {
+		return nil, err
+	}
+	defer finish(s, o)
+	d := &heal.Defragmentation{State: s}
+	err = s.Do(ctx, d.Steps(unreachable)...)
+	return d.Done, withJournals(ctx, s.Run, err)
 }

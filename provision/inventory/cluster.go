@@ -117,8 +117,8 @@ type Cluster struct {
 	// operation stops.
 	Hooks []Hook `yaml:"hooks,omitempty" json:"hooks,omitempty"`
 	// Heal allows muster heal to repair the cluster without a person: it
-	// replaces members whose data is damaged, and renews certificates before
-	// they expire.
+	// replaces members whose data is damaged, renews certificates before
+	// they expire, and defragments an etcd.
 	Heal bool `yaml:"heal,omitempty" json:"heal,omitempty"`
 	// IgnoreWarnings turns off reminders that do not apply to this cluster:
 	// no-remote-backup, ca-key-copy, ca-key-missing, no-renewal, no-alerts,

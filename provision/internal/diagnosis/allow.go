@@ -48,6 +48,8 @@ const (
 	DropV2
 	// TakeRisk goes on in spite of a Risk.
 	TakeRisk
+	// Defragment pauses an etcd while no person watches.
+	Defragment
 
 	// The following actions are judged by Evidence.Dependents.
 
@@ -142,6 +144,8 @@ func Allow(op Operation, e Evidence) error {
 		return op.Server.mayDropV2()
 	case TakeRisk:
 		return mayRisk(op.Risk)
+	case Defragment:
+		return mayDefragment(c, op)
 	case Interrupt:
 		return dependents.mayInterrupt(op)
 	case Remove:

@@ -42,6 +42,7 @@ var steps = map[string]declared{
 	"control plane":           {"waiting for the control plane", "control plane", 0},
 	"data":                    {"deleting the data", "delete the data", 0},
 	"data directory":          {"creating the data directory", "data directory", 0},
+	"defragment":              {"defragmenting members one at a time", "defragment", waits},
 	"deliver":                 {"copying certificates to clients", "install certificates for the kube-apiservers", routine},
 	"delivered files":         {"removing certificates of clients", "remove the certificates of the kube-apiservers", 0},
 	"directories":             {"creating directories", "directories", routine},

@@ -1,4 +1,4 @@
-// Package heal decides which member may be replaced without a person.
+// Package heal decides which member may be replaced without a person, and defragments an etcd.
 package heal
 
 import (

@@ -116,22 +116,30 @@ func upload(ctx context.Context, h *engine.Host, file, to string) error {
 
 // checkRoom applies the limits of the scheduled snapshots to one beside the data of a member.
 func checkRoom(ctx context.Context, h *engine.Host, size int64, encrypts bool) error {
+	room, unknownFloor, err := readRoom(ctx, h)
+	if err != nil {
+		return err
+	}
+	if unknownFloor != nil { // the snapshot matters more than the exact threshold
+		h.Warn("the eviction thresholds of the kubelet are unknown: " + unknownFloor.Error())
+	}
+	if room.Encrypted = encrypts; room.Fitting(size, 0) == 0 {
+		return fmt.Errorf("%s has only %s free", h.Name, humanize.IBytes(uint64(room.Free)))
+	}
+	return nil
+}
+
+// readRoom reads the disk of a member. unknownFloor says why the Floor lacks the threshold of a kubelet.
+func readRoom(ctx context.Context, h *engine.Host) (room diskroom.Room, unknownFloor, err error) {
 	const label = "read the free space"
 	result, err := query.Run(ctx, h.Remote, remote.Command{
 		Label: label, Functions: diskroom.KubeletFunctions, Script: diskroom.DiskScript, Args: []string{h.Want.Member.DataDir},
 	})
 	if err = cmp.Or(err, query.Explain(h.Name, label, result.Get("disk").Err)); err != nil {
-		return engine.OnHost(h.Name, err)
+		return room, nil, engine.OnHost(h.Name, err)
 	}
-	disk, evictsBelow, err := diskroom.ParseDisk(result.List)
-	if err != nil { // the snapshot matters more than the exact threshold
-		h.Warn("the eviction thresholds of the kubelet are unknown: " + err.Error())
-	}
-	room := diskroom.Room{Free: disk.Free, Floor: disk.Floor(evictsBelow), Reserve: disk.Reserve(), Encrypted: encrypts}
-	if room.Fitting(size, 0) == 0 {
-		return fmt.Errorf("%s has only %s free", h.Name, humanize.IBytes(uint64(disk.Free)))
-	}
-	return nil
+	disk, evictsBelow, unknownFloor := diskroom.ParseDisk(result.List)
+	return diskroom.Room{Free: disk.Free, Floor: disk.Floor(evictsBelow), Reserve: disk.Reserve()}, unknownFloor, nil
 }
 
 // SaveOnHost is Save for a snapshot that stays on a host, for a restore. Its Path has the form HOST:PATH.

@@ -47,6 +47,8 @@ func NewHealCommand(factory *cli.Factory) *cobra.Command {
   - It replaces members whose data is damaged, one at a time and only while the
     others have a quorum. The damaged data is moved aside, not deleted.
   - It renews certificates that have less than a third of their lifetime left.
+  - With etcd as the server, it defragments each member whose file is more than half
+    free, one at a time and only while the cluster tolerates a failure.
 
 heal works on the clusters that have heal: true in the inventory. It needs the CA
 key, which no host has, so run it beside the certificate directory: from a timer, or
@@ -170,6 +172,9 @@ func healingText(h *provision.Healing) string {
 	}
 	if h.Renewed > 0 {
 		done = append(done, "renewed certificates ("+textfmt.Count(h.Renewed, "change")+")")
+	}
+	if len(h.Defragmented) > 0 {
+		done = append(done, "defragmented "+strings.Join(h.Defragmented, ", "))
 	}
 	if len(done) == 0 {
 		return "nothing to repair"
