@@ -37,9 +37,10 @@ func (a Archive) recipient() (age.Recipient, error) {
 	if a.Recipient == "" {
 		return nil, nil
 	}
-	recipient, err := userkey.ParseRecipient(a.Recipient)
+	recipient, err := userkey.ParseRecipients(a.Recipient)
 	if err != nil {
-		return nil, hint.Add(errors.New("--backup-recipient is not an age public key"), "use a public key that age-keygen prints: age1...")
+		return nil, hint.Add(fmt.Errorf("--backup-recipient %w", err),
+			"use public keys that age-keygen prints, with commas between them: age1...,age1...")
 	}
 	return recipient, nil
 }

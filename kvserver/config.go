@@ -182,7 +182,7 @@ type Archive struct {
 	Keep  time.Duration
 	// KeepDaily and KeepMonthly are for how many earlier days and months one snapshot stays.
 	KeepDaily, KeepMonthly int
-	// Recipient is the age public key that encrypts it; empty for no encryption.
+	// Recipient is the age public key that encrypts it, or several with commas between them; empty for no encryption.
 	Recipient string
 	// ClusterName is recorded in the backup. Unless it is empty, no backup begins in a location with that of another cluster.
 	ClusterName string

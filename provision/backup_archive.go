@@ -91,6 +91,8 @@ type ArchiveRequest struct {
 	// ForRestore lets the state stay on a host that can read the backup. Its File has the form HOST:PATH
 	// then, and its Keys are not counted. Restore must follow, and removes it.
 	ForRestore bool
+	// TryAll is as in archive.Reader.
+	TryAll bool
 	// Choose returns the position of one of several histories that could have the state. If it is
 	// nil, the one that began last is taken, unless another one was written at the same time.
 	Choose func([]ArchivedState) (int, error)
@@ -128,6 +130,7 @@ func SaveFromArchive(ctx context.Context, cluster *inventory.Cluster, o Options,
 		return nil, err
 	}
 	err = withArchiveOf(ctx, cluster, o, want.Place, func(r archive.Reader) error {
+		r.TryAll = want.TryAll
 		begun := time.Now()
 		all, stored, err := listLocation(ctx, cluster, r)
 		if err == nil {

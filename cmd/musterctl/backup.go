@@ -76,7 +76,7 @@ func newBackupCommand(out io.Writer) *cobra.Command {
 	f.StringVar(&ca, "cacert", "", "path to the CA certificate")
 	f.StringVar(&cert, "cert", "", "path to the client certificate")
 	f.StringVar(&key, "key", "", "path to the private key of the client certificate")
-	f.StringVar(&recipient, "recipient", "", "age public key that encrypts the snapshot")
+	f.StringVar(&recipient, "recipient", "", "comma-separated age public keys that encrypt the snapshot")
 	f.StringVar(&dataDir, "data-dir", "", "data directory of the member; with it, old snapshots are deleted to keep space free")
 	f.IntVar(&keep, "keep", 0, "number of snapshots to keep in the directory; 0 keeps all")
 	f.IntVar(&percent, "min-free-percent", diskroom.DefaultPercent, "with --data-dir, delete old snapshots to keep this share free")

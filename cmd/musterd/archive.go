@@ -50,6 +50,7 @@ expired counts the objects that a retention would delete now.
   --addressing STYLE  path or virtual (default auto)
   --proxy URL         proxy for the bucket
   --identity FILE     age identity file that decrypts the backup
+  --try-all           for save: also count the snapshots that the identity cannot decrypt
   --keep-free BYTES   give up when the disk of FILE has less free space
 `
 
@@ -65,6 +66,7 @@ func runArchive(ctx context.Context, args []string, stdout io.Writer) error {
 	wanted.addFlags(flags)
 	addPlaceFlags(flags, &place)
 	flags.StringVar(&identity, "identity", "", "")
+	tryAll := flags.Bool("try-all", false, "")
 	var retention archive.Retention
 	flags.DurationVar(&retention.Keep, "keep", 0, "")
 	flags.IntVar(&retention.Daily, "keep-daily", 0, "")
@@ -116,12 +118,20 @@ func runArchive(ctx context.Context, args []string, stdout io.Writer) error {
 	case "changes":
 		result, err = wanted.save(ctx, store, archive.Point{At: when, History: history}, flags.Arg(2), identities)
 	default:
-		result, err = archive.Point{At: when, History: history}.Save(ctx, store, flags.Arg(2), identities)
+		result, err = saveState(ctx, store, archive.Point{At: when, History: history}, flags.Arg(2), identities, *tryAll)
 	}
 	if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
 	return json.NewEncoder(stdout).Encode(result)
+}
+
+func saveState(ctx context.Context, store archive.Store, at archive.Point, file string, ids []age.Identity, tryAll bool) (any, error) {
+	state, err := at.Save(ctx, store, file, ids)
+	if err == nil && tryAll {
+		state.Decryption = archive.TryIdentities(ctx, store, ids)
+	}
+	return state, err
 }
 
 func addPlaceFlags(flags *flag.FlagSet, place *archive.Place) {

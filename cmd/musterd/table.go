@@ -279,7 +279,7 @@ func (o *options) backupRows() []row {
 		{name: "backup-keep", value: ownSpan{span{&c.Keep}}, usage: "Retention of the backup, such as 7d."},
 		{name: "backup-keep-daily", value: number[int]{&c.KeepDaily}, usage: "For how many days before that one snapshot stays."},
 		{name: "backup-keep-monthly", value: number[int]{&c.KeepMonthly}, usage: "For how many months before that one snapshot stays."},
-		{name: "backup-recipient", value: text{&c.Recipient}, usage: "age public key that encrypts the backup. Default: no encryption."},
+		{name: "backup-recipient", value: text{&c.Recipient}, usage: "age public keys of the backup, with commas. Default: no encryption."},
 	}
 }
 

@@ -23,7 +23,7 @@ type checksum struct {
 	Name   string `json:"name"`
 	Size   int64  `json:"size"`
 	SHA256 string `json:"sha256"`
-	// Recipient is the fingerprint of the key that the object is encrypted to.
+	// Recipient is the fingerprint of the keys that the object is encrypted to.
 	Recipient string `json:"recipient,omitempty"`
 	// Earliest is the lowest time among the entries of a log.
 	Earliest time.Time `json:"earliest,omitzero"`

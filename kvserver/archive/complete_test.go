@@ -98,6 +98,7 @@ type simulation struct {
 	stall time.Duration
 	log   testLog
 	key   *age.X25519Identity      // nil without encryption
+	list  age.Recipient            // unless nil, in the place of key
 	role  *objectstore.Environment // nil with a credentials file
 	step  func(context.Context) error
 }
@@ -123,6 +124,9 @@ func (s *simulation) elect() {
 	}
 	if s.key != nil {
 		config.Recipient = s.key.Recipient()
+	}
+	if s.list != nil {
+		config.Recipient = s.list
 	}
 	writer, err := archive.NewWriter(config)
 	check(s.T, err)

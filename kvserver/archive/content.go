@@ -76,7 +76,8 @@ func unpack(o object, content io.Reader, identities []age.Identity) (io.ReadClos
 		if content, err = age.Decrypt(buffered, identities...); errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			return nil, io.ErrUnexpectedEOF
 		} else if err != nil {
-			return nil, hint.Add(fmt.Errorf("decrypt %s: %w", o.name, err), "%s", cmp.Or(hint.Of(err), "pass one identity file with the keys of all recipients around that time"))
+			const fix = "a key decrypts only what was written while it was a recipient: pass one identity file with the keys of that time"
+			return nil, hint.Add(fmt.Errorf("decrypt %s: %w", o.name, err), "%s", cmp.Or(hint.Of(err), fix))
 		}
 	}
 	if o.plain {

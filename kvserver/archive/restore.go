@@ -18,6 +18,7 @@ import (
 	"muster/kvserver/internal/base/progress"
 	"muster/kvserver/internal/replica"
 	"muster/kvserver/internal/store/machine"
+	"muster/kvserver/report"
 )
 
 // State is what was restored from an archive.
@@ -33,6 +34,8 @@ type State struct {
 	Earlier Moment `json:"earlier,omitzero"`
 	// Periodic is as in Span. Time is then that of the snapshot. Index is 0 for one of an etcd.
 	Periodic bool `json:"periodic,omitempty"`
+	// Decryption is left to the caller; see TryIdentities.
+	Decryption report.Decryption `json:"decryption,omitzero"`
 
 	next Moment // replaces Earlier when it is earlierBy old
 }

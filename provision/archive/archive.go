@@ -45,7 +45,12 @@ type State struct {
 	Earlier Moment `json:"earlier,omitzero"`
 	// Periodic reports a scheduled snapshot of an etcd, or one that the retention has left. Time is then that of the snapshot.
 	Periodic bool `json:"periodic,omitempty"`
+	// Decryption is zero unless the Reader has TryAll.
+	Decryption Decryption `json:"decryption,omitzero"`
 }
+
+// Decryption says how much of a backup location an identity can decrypt.
+type Decryption = report.Decryption
 
 // Moment is the revision of a store at a time.
 type Moment struct {
@@ -65,6 +70,8 @@ type Reader struct {
 	Program string // path of a musterd for the machine that runs it
 	Place   Place
 	Host    Host // nil for this machine
+	// TryAll makes SaveOf try the identity of the Place on every snapshot.
+	TryAll bool
 }
 
 // List returns the times that can be restored, oldest first.
@@ -104,6 +111,9 @@ func (r Reader) SaveOf(ctx context.Context, span Span, at time.Time, file string
 	}
 	if !at.IsZero() {
 		flags = append(flags, "--at", at.Format(time.RFC3339Nano))
+	}
+	if r.TryAll && r.Place.Identity != "" {
+		flags = append(flags, "--try-all")
 	}
 	state := &State{}
 	if err := r.run(ctx, state, flags, "save", file); err != nil {

@@ -68,7 +68,7 @@ type Backup struct {
 	// KeepMonthly is the same for months. Defaults to 0.
 	KeepMonthly int `yaml:"keepMonthly,omitempty" json:"keepMonthly,omitempty"`
 	// Recipient is the public key (age or SSH) that encrypts the continuous backup and the
-	// snapshots. Defaults to no encryption.
+	// snapshots, or a list of keys of which each can decrypt them. Defaults to no encryption.
 	Recipient string `yaml:"recipient,omitempty" json:"recipient,omitempty"`
 
 	keys, roots string // not slices: programs compare values of this type
@@ -101,7 +101,7 @@ func (b *Backup) MissingKeys() *Problem {
 // Roots are the certificates in the file CA, in PEM format.
 func (b *Backup) Roots() []byte { return []byte(b.roots) }
 
-// EncryptTo returns the Recipient; it is empty for a nil Backup.
+// EncryptTo returns the Recipient, in which Load has sorted several keys and put commas between them. It is empty for a nil Backup.
 func (b *Backup) EncryptTo() string {
 	if b == nil {
 		return ""

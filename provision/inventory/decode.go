@@ -55,6 +55,9 @@ func (d *document) value(n *yaml.Node, field string, v reflect.Value, depth int)
 		}
 		return
 	}
+	if field == backupRecipient && n.Kind == yaml.SequenceNode { // the field stays a string, so that a Backup can be compared
+		v = reflect.ValueOf(&d.recipients).Elem()
+	}
 	switch v.Kind() {
 	case reflect.Struct:
 		d.object(n, field, v, depth)

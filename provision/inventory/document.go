@@ -15,12 +15,13 @@ type document struct {
 	dir   string // of the file, absolute
 	index int    // among the documents of the file that have content
 
-	fields   map[string]*yaml.Node // the value of each field given, by path
-	bad      map[string]bool       // fields whose value could not be read
-	visited  int                   // nodes decoded so far, aliases followed
-	unnamed  []int                 // positions of the controllers without a name
-	problems Problems
-	warnings Problems
+	fields     map[string]*yaml.Node // the value of each field given, by path
+	bad        map[string]bool       // fields whose value could not be read
+	visited    int                   // nodes decoded so far, aliases followed
+	unnamed    []int                 // positions of the controllers without a name
+	recipients []string              // backup.recipient, if it is written as a list
+	problems   Problems
+	warnings   Problems
 }
 
 // given says that the document holds the field with a value that was read.

@@ -71,6 +71,11 @@ func schema(t *testing.T) []byte {
 		{Type: "string", Description: "IP address or name of the machine."},
 		{Ref: "#/$defs/APIServer"},
 	}}
+	recipient, ok := s.Definitions["Backup"].Properties.Get("recipient")
+	if !ok {
+		t.Fatal("the types have changed: there is no recipient")
+	}
+	recipient.Type, recipient.OneOf = "", []*jsonschema.Schema{{Type: "string"}, {Type: "array", Items: &jsonschema.Schema{Type: "string"}}}
 	for _, field := range mayBeZero {
 		number, ok := s.Definitions["Backup"].Properties.Get(strings.TrimPrefix(field, "backup."))
 		if !ok {

@@ -36,9 +36,9 @@ func Encrypt(ctx context.Context, file, recipient string) (string, error) {
 
 // encrypt returns the size of the new file, which appears when it is complete and on disk.
 func encrypt(ctx context.Context, from, to, recipient string) (size int64, err error) {
-	key, err := userkey.ParseRecipient(recipient)
+	key, err := userkey.ParseRecipients(recipient)
 	if err != nil {
-		return 0, hint.Add(errors.New("the recipient is not an age public key"), "use the one that age-keygen prints: age1...")
+		return 0, hint.Add(fmt.Errorf("the recipient %w", err), "use public keys that age-keygen prints: age1...")
 	}
 	plain, err := os.Open(from)
 	if err != nil {
@@ -100,7 +100,8 @@ func Decrypted(ctx context.Context, file, identityFile string) (plain string, re
 		return "", nil, fmt.Errorf("decrypt %s: %w", file, err)
 	}
 	if err != nil {
-		return "", nil, hint.Add(fmt.Errorf("decrypt %s: %w", file, err), "pass the identity of the recipient that the inventory had when the snapshot was saved")
+		return "", nil, hint.Add(fmt.Errorf("decrypt %s: %w", file, err),
+			"pass the identity of a recipient that the inventory had when the snapshot was saved")
 	}
 	info, err := in.Stat()
 	if err != nil {

@@ -47,7 +47,7 @@ type Place struct {
 	Keep int
 	// OfMember is for a Dir that other hosts may save to at the same time. Keep then counts for each member.
 	OfMember bool
-	// Recipient is the age public key that encrypts the snapshot; empty for none.
+	// Recipient is the age public key that encrypts the snapshot, or several with commas between them; empty for none.
 	Recipient string
 	// Unencrypted keeps an operation from using the recipient of the inventory.
 	Unencrypted bool

@@ -55,6 +55,8 @@ type Result struct {
 	Compared bool `json:"compared"`
 	// Unreached says why no member could be asked.
 	Unreached string `json:"unreached,omitempty"`
+	// Decryption says which other backups of the location the identity cannot decrypt. It is that of Request.State.
+	Decryption archive.Decryption `json:"decryption,omitzero"`
 	// MissingKeys are the encryption keys of Kubernetes that are not saved. KeysUnchecked says why that is unknown.
 	// Backup leaves both to its caller, who gets them from provision.UnsavedKeys.
 	MissingKeys   []provision.MissingKey `json:"missingKeys,omitempty"`
@@ -105,6 +107,9 @@ func compare(ctx context.Context, cluster *inventory.Cluster, o provision.Option
 		return nil, err
 	}
 	result := &Result{File: file, Revision: backup.Revision, Keys: backup.Keys, Seconds: time.Since(begun).Seconds()}
+	if request.State != nil {
+		result.Decryption = request.State.Decryption
+	}
 	if result.Time = request.time(); !result.Time.IsZero() {
 		result.Age = max(0, time.Since(result.Time).Seconds())
 	}

@@ -31,6 +31,8 @@ type Source struct {
 	At       string
 	History  string
 	Identity string
+	// TryAll is as in archive.Reader.
+	TryAll bool
 }
 
 // inArchive reports whether the source is a continuous backup.
@@ -123,7 +125,7 @@ func (s Source) request(cluster *inventory.Cluster) (want provision.ArchiveReque
 	if _, want.Object = s.split(); want.Object != "" && s.At+s.History != "" {
 		return want, usage.Error(fmt.Errorf("%s is one snapshot", s.File), "omit the time and the history, or pass the location instead")
 	}
-	want.History = s.History
+	want.History, want.TryAll = s.History, s.TryAll
 	want.At, err = ParseTime(s.At)
 	return want, err
 }

@@ -33,7 +33,7 @@ type verifyOptions struct {
 }
 
 func newVerifyCommand(factory *cli.Factory) *cobra.Command {
-	o := &verifyOptions{fleet: factory.Fleet}
+	o := &verifyOptions{fleet: factory.Fleet, source: backups.Source{TryAll: true}}
 	cmd := &cobra.Command{
 		Use:     "verify [FILE|LOCATION]",
 		Short:   "restore a backup on this machine, and compare it with the cluster",
@@ -46,6 +46,8 @@ The exit code is 1 if the keys differ, or if the continuous backup is
 late, has a gap or cannot be compared. A file is also verified when no member answers; the
 output then says that the keys were not compared. verify says how old the backup is, and
 keeps only its newest copy of the data beside the inventory.
+
+With --identity, verify warns of the snapshots in the location that this key cannot decrypt.
 
 If Kubernetes has encrypted values, verify decrypts them with the keys that apply has saved
 (kubernetes.saveKeys). It warns of each key or KMS provider that is missing.
@@ -149,6 +151,14 @@ func printVerification(w io.Writer, v *verify.Result) {
 	}
 	if v.LateUnknown != "" {
 		fmt.Fprintf(w, "warning: it is not known whether the backup is late: %s\n", v.LateUnknown)
+	}
+	if d := v.Decryption; d.Locked > 0 {
+		fmt.Fprintf(w, "warning: this identity cannot decrypt %d of the %s in the location, nor the changes that follow them; "+
+			"the last one is from %s\nhint: keep the key of a recipient of that time until they have expired\n",
+			d.Locked, textfmt.Count(d.Snapshots, "snapshot"), d.NewestLocked.Local().Format(backups.TimeFormat))
+	}
+	if v.Decryption.Unknown != "" {
+		fmt.Fprintf(w, "warning: it is not known whether this identity decrypts the earlier backups: %s\n", v.Decryption.Unknown)
 	}
 	view.PrintFindings(w, "%s\n  fix: %s\n", v.Findings)
 }
