@@ -63,7 +63,8 @@ func TestChangesOfTheRecipients(t *testing.T) {
 		if _, err := s.restore(at); err == nil || !strings.Contains(err.Error(), "decrypt") {
 			t.Errorf("the state at %v, with a key that was no recipient: %v", at, err)
 		}
-		if got := archive.TryIdentities(t.Context(), store, []age.Identity{key}); got.Snapshots != 3 || got.Locked != 1 || got.Unknown != "" {
+		got := archive.TryIdentities(t.Context(), store, []age.Identity{key})
+		if got.Snapshots != 3 || got.Locked != 1 || got.Unknown != "" {
 			t.Errorf("with the key that lacks the state at %v: %+v", at, got)
 		}
 	}

@@ -41,8 +41,8 @@ func (c *Cluster) Defragment(ctx context.Context, h *engine.Host) error {
 	}
 	call, cancel := context.WithTimeout(ctx, defragmentLimit)
 	defer cancel()
-	_, err = ask(call, clients, h, h.Serving.ClientURL, func(ctx context.Context, to *clientv3.Client) (*clientv3.DefragmentResponse, error) {
-		return to.Defragment(ctx, to.Endpoints()[0])
+	_, err = askOwn(call, c, h, func(ctx context.Context, client *clientv3.Client) (*clientv3.DefragmentResponse, error) {
+		return client.Defragment(ctx, client.Endpoints()[0])
 	})
 	if err != nil { // etcd goes on when its client leaves
 		return hint.Add(fmt.Errorf("%s: the defragmentation is not known to have ended: %w", h.Name, err),
