@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/docs/section"
+	"muster/kvserver/test/support/manual"
 )
 
 // TestFlagsPage compares docs/musterd.md with the table of flags.
@@ -23,5 +23,5 @@ func TestFlagsPage(t *testing.T) {
 			}
 		}
 	}
-	section.Check(t, "../../docs/musterd.md", page.String(), *update)
+	manual.CheckGenerated(t, "../../docs/musterd.md", page.String(), *update)
 }

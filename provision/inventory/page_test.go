@@ -10,7 +10,7 @@ import (
 
 	"github.com/invopop/jsonschema"
 
-	"muster/docs/section"
+	"muster/kvserver/test/support/manual"
 )
 
 // TestInventoryPage compares docs/inventory.md with the schema.
@@ -27,7 +27,7 @@ func TestInventoryPage(t *testing.T) {
 		}
 		describe(&page, name, s.Definitions[name])
 	}
-	section.Check(t, "../../docs/inventory.md", page.String(), *update)
+	manual.CheckGenerated(t, "../../docs/inventory.md", page.String(), *update)
 }
 
 func describe(page *strings.Builder, name string, s *jsonschema.Schema) {

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"muster/docs/section"
+	"muster/kvserver/test/support/manual"
 )
 
 var update = flag.Bool("update", false, "rewrite the generated pages")
@@ -25,7 +25,7 @@ func TestCommandsPage(t *testing.T) {
 	shared := sharedFlags(root)
 	fmt.Fprintf(&page, "\n## Shared flags\n\n%s", flagBlock(shared.FlagUsages()))
 	describe(&page, root, shared)
-	section.Check(t, "../../../docs/commands.md", page.String(), *update)
+	manual.CheckGenerated(t, "../../../docs/commands.md", page.String(), *update)
 }
 
 // sharedFlags returns the flags that the page explains once, because many commands have them.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"muster/docs/section"
+	"muster/kvserver/test/support/manual"
 	"muster/provision/inventory"
 )
 
@@ -77,7 +77,7 @@ func TestManualHasTheCodes(t *testing.T) {
 		}
 		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", code, k.Cause, k.Warning, k.Fix, strings.Join(alerts, ", "))
 	}
-	section.Check(t, page, b.String(), *update)
+	manual.CheckGenerated(t, page, b.String(), *update)
 }
 
 func TestManualHasTheRefusals(t *testing.T) {

@@ -29,7 +29,7 @@ var builds = map[string][]string{
 var reads = map[string][]string{
 	"cmd/muster/test":                        {"README.md", "docs/commands.md", "docs/inventory.md", "docs/security.md"},
 	"cmd/musterd":                            {"docs/musterd.md"},
-	"docs/section":                           {""},
+	"provision/test/tooling/layout":          {""},
 	"provision/test/tooling/changed":         {""},
 	"kvserver":                               {"docs/musterd.md"},
 	"kvserver/hint":                          {"cmd/musterctl/", "cmd/musterd/", "kvserver/", "pki/"},

@@ -44,7 +44,7 @@ func TestSelection(t *testing.T) {
 		{"kvserver/internal/store/mvcc/store.go", "kvserver/test/otherclients" + server + installer, "pki"},
 		{"kvserver/internal/replica/DESIGN.md", "kvserver/internal/replica", chaos + installer},
 		{"kvserver/test/chaos/disk/disk.go", chaos, installer},
-		{"docs/tutorial.md", "docs/section provision/test/controlplane/lifecycle" + lab, "provision" + server},
+		{"docs/tutorial.md", "provision/test/tooling/layout provision/test/controlplane/lifecycle" + lab, "provision" + server},
 		{"docs/runbook.md pki/store_test.go", "templates pki", "provision" + server},
 		{"go.mod", everything, ""},
 		{"Makefile", everything, ""},

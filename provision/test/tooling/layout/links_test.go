@@ -1,4 +1,4 @@
-package section
+package layout
 
 import (
 	"io/fs"
@@ -80,7 +80,7 @@ func TestPrintedPlacesStay(t *testing.T) {
 		"runbook.md", "security.md", "sizing.md#network", "upgrading.md",
 	} {
 		page, anchor, _ := strings.Cut(place, "#")
-		text, err := os.ReadFile(filepath.Join("..", page))
+		text, err := os.ReadFile(filepath.Join(checkout, "docs", page))
 		if err != nil || anchor != "" && !anchors(string(text))["#"+anchor] {
 			t.Errorf("docs/%s is gone (%v)", place, err)
 		}

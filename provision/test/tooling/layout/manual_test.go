@@ -1,4 +1,4 @@
-package section
+package layout
 
 import (
 	"os"
@@ -18,7 +18,7 @@ func TestTaskPagesAreShort(t *testing.T) {
 	}
 	_, contents, _ := strings.Cut(string(readme), "| **start** |")
 	tasks, _, _ := strings.Cut(contents, "| **reference** |")
-	pages, _ := filepath.Glob("../*.md")
+	pages, _ := filepath.Glob(filepath.Join(checkout, "docs", "*.md"))
 	words := 0
 	for _, page := range pages {
 		text, err := os.ReadFile(page)

@@ -1,4 +1,4 @@
-package section
+package layout
 
 import (
 	"fmt"
@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-const checkout = "../.."
+const checkout = "../../../.."
 
 // graph has the names that each name points to.
 type graph map[string][]string
