@@ -112,6 +112,6 @@ func (c *Config) putAside() error {
 			return err
 		}
 	}
-	c.Logger.Warn("a restore has replaced the directory member; the earlier data was moved aside", "to", aside)
+	c.Logger.Warn("a restore has replaced the directory member; the earlier data was renamed and kept", "to", aside)
 	return nil
 }

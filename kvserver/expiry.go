@@ -38,7 +38,7 @@ func logExpiring(c Config, now time.Time) {
 				message = "a certificate has expired"
 			}
 			if cert.IsCA {
-				fix = "replace the CA; with muster, run muster certs rotate-ca"
+				fix = "rotate the CA; with muster, run muster certs rotate-ca"
 			}
 			c.Logger.Warn(message, "file", file, "subject", cert.Subject.String(), "expires", cert.NotAfter, "hint", fix)
 		}

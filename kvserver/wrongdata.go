@@ -94,7 +94,8 @@ func (c *Config) refuseWrongData(hasData bool) error {
 	case c.ForceNewCluster: // which can still be refused
 		return nil
 	}
-	return c.wrongData(fmt.Sprintf("this member has stopped because of wrong data, says %s: %s", file, strings.TrimSpace(string(cause))))
+	return c.wrongData(fmt.Sprintf("this member has stopped because of inconsistent data, says %s: %s",
+		file, strings.TrimSpace(string(cause))))
 }
 
 func (c *Config) forgetWrongData() error {

@@ -71,9 +71,9 @@ func (d directory) currentCA(spec Spec, on Installed) error {
 	}
 	switch {
 	case among(next, theirs[0]) && !among(next, ours[0]):
-		return d.outdated("the replacement of the CA has gone further, and "+on.Host+" uses the new CA already", again)
+		return d.outdated("the CA rotation has gone further, and "+on.Host+" uses the new CA already", again)
 	case len(retired) > 0 && among(ours[1:], retired[0]) && among(theirs, ours[0]) && !among(theirs, retired[0]):
-		return d.outdated("the replacement of the CA has gone further, and "+on.Host+" no longer trusts the old CA", again)
+		return d.outdated("the CA rotation has gone further, and "+on.Host+" no longer trusts the old CA", again)
 	}
 	return nil
 }

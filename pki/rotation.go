@@ -91,7 +91,7 @@ func (s *Store) Rotation(ctx context.Context) (Rotation, error) {
 // later phase it only replaces a damaged client of the new CA.
 func (s *Store) StartRotation(ctx context.Context, spec Spec) ([]Change, error) {
 	if spec.External {
-		return nil, &Error{errors.New("muster cannot replace the CA: the inventory sets pki.external"),
+		return nil, &Error{errors.New("muster cannot rotate the CA: the inventory sets pki.external"),
 			"run muster apply three times: first with the old and the new CA certificate in ca.crt, then with host and client certificates from the new CA, then with only the new CA certificate in ca.crt"}
 	}
 	if err := spec.check(); err != nil {

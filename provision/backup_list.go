@@ -98,7 +98,7 @@ func (b *Backups) NewestSnapshot() (snapshot.Manifest, error) {
 	}
 	cause := "there is no backup"
 	if len(listed) > 0 {
-		cause = "all snapshots are of another history than the present one"
+		cause = "all snapshots are of another timeline than the present one"
 	}
 	return snapshot.Manifest{}, hint.Add(errors.New(cause), "save one with muster backup, or pass one that muster backup list shows")
 }

@@ -89,7 +89,7 @@ groups:
         expr: max by (cluster) (muster_history_conflicts{job=~"muster-.+"}) > 0
         labels: {severity: critical}
         annotations:
-          summary: The members of cluster {{ $labels.cluster }} have different histories
+          summary: The members of cluster {{ $labels.cluster }} have different timelines
           description: A disk was rolled back or copied, and acknowledged writes may be missing. Run muster status.
           runbook: docs/runbook.md#musterhistoriesdiffer
       - alert: MusterClusterBehindBackup

@@ -26,7 +26,7 @@ term, and then the highest index, has every acknowledged write that the others h
 
   --etcd PROGRAM     the etcd that has written the data, if it was not musterd
   --compare LINEAGE  the "lineage" of another member; "differs" is printed if the two have
-                     different histories, so that each may have writes that the other lacks
+                     different timelines, so that each may have writes that the other lacks
   --keep-free BYTES  give up when the disk has less free space; use it beside a running member
   --stream           print the size of the snapshot in one line, and then the snapshot;
                      only without FILE

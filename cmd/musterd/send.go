@@ -61,7 +61,7 @@ type sendOptions struct {
 	clusterID                          string // of the member
 }
 
-var errOtherHistory = errors.New("the newest snapshot of this host is of an earlier history, so nothing is sent")
+var errOtherHistory = errors.New("the newest snapshot of this host is of an earlier timeline, so nothing is sent")
 
 func runSend(ctx context.Context, args []string, stdout io.Writer) error {
 	var o sendOptions

@@ -30,7 +30,7 @@ func (p Point) named(all []Span) ([]Span, error) {
 	}
 	named := slices.DeleteFunc(slices.Clone(all), func(s Span) bool { return p.History != "" && s.History != p.History })
 	if len(named) == 0 {
-		return nil, hint.Add(fmt.Errorf("the backup has no history %s", p.History), "use one of these: %s", describe(histories(all)))
+		return nil, hint.Add(fmt.Errorf("the backup has no timeline %s", p.History), "use one of these: %s", describe(histories(all)))
 	}
 	return named, nil
 }

@@ -116,7 +116,7 @@ func TestSeveralHistories(t *testing.T) {
 		"a drill in between":      {objects: drill, want: "choose one with --history: a.1 ("},
 		"before the drill":        {objects: drill, point: Point{At: time.Unix(15, 0)}, want: "a.1 s1@10, a.1 2-9@50"},
 		"one that is named":       {objects: drill, point: Point{History: "a.1"}, want: "a.1 s1@10, a.1 2-9@50"},
-		"an unknown name":         {objects: drill, point: Point{History: "c"}, want: "the backup has no history c"},
+		"an unknown name":         {objects: drill, point: Point{History: "c"}, want: "the backup has no timeline c"},
 		"replaced, and goes on":   {objects: drill, change: func(s []*series) { s[1].head.Replaces = []string{"a"} }, want: "both write"},
 		"the end of a first life": {objects: lives, ids: map[string]uint64{"a.1": 1, "a.2": 2}, point: Point{At: time.Unix(25, 0)}, want: "a.1 s1@10, a.1 2-9@20"},
 		"a gap between series":    {objects: lives, ids: map[string]uint64{"a.1": 1, "a.2": 1}, point: Point{At: time.Unix(25, 0)}, want: "no states between"},

@@ -178,7 +178,7 @@ func (u *uploader) reportMissing(all []*series) (found bool) {
 	u.Metrics.missing.Set(float64(most))
 	if most > 0 && u.next == nil {
 		u.Logger.Error("the continuous backup has writes that this cluster lacks: its data was rolled back", "revisions", most, "folder", where,
-			"hint", "run muster restore to choose between the two histories")
+			"hint", "run muster restore to choose between the two timelines")
 	}
 	return most > 0
 }

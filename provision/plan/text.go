@@ -130,7 +130,7 @@ var wording = [][2]string{
 	{"it joins the cluster that runs", "it joins the running cluster"},
 	{"only its comments or its layout differ", "only comments or formatting differ"},
 	{"the kubelet runs another manifest than muster's", "the kubelet does not run the manifest that muster installed"},
-	{"what it holds is moved aside, to ", "the data is moved to "},
+	{"its content is kept as ", "the data is moved to "},
 	{"with the IDs of the cluster and the member", "with the cluster ID and the member ID"},
 	{"without the IDs of the member that is replaced", "without the IDs of the replaced member"},
 }

@@ -356,7 +356,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, cluster: prod}
             exp_annotations:
-              summary: The members of cluster prod have different histories
+              summary: The members of cluster prod have different timelines
               description: A disk was rolled back or copied, and acknowledged writes may be missing. Run muster status.
               runbook: docs/runbook.md#musterhistoriesdiffer
       - eval_time: 3m

@@ -83,7 +83,7 @@ func (w *workstation) adopts(t *testing.T) {
 		t.Errorf("without a question: %v\n%s", err, out)
 	}
 	story := w.run(t, "adopt", "-f", file, "--yes", "--binary-dir", w.programs)
-	if !strings.Contains(story, "cluster mine is taken over and verified: ") || !strings.Contains(story, ", writes were refused for ") {
+	if !strings.Contains(story, "cluster mine is adopted and verified: ") || !strings.Contains(story, ", writes were refused for ") {
 		t.Errorf("it says\n%s", story)
 	}
 	if again := w.mustApply(t, file); again.Changes != 0 {

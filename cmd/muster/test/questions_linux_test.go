@@ -84,7 +84,7 @@ func (w *workstation) questionScreens(t *testing.T, dir string, screen func(name
 	file := w.oldCluster(t)
 	asks("adopt", "", installing("adopt", "-f", file)...)
 	asks("adopt-undo", "", "adopt", "--undo", "-f", file)
-	run("is taken over", installing("adopt", "-f", file)...)
+	run("is adopted", installing("adopt", "-f", file)...)
 }
 
 // unknownKeyScreen adds the last host, whose key it takes out of the inventory.

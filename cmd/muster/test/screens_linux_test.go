@@ -55,7 +55,7 @@ func TestScreens(t *testing.T) {
 	}
 	screen("first-apply", "NAME  ", "apply", "--binary-dir", w.programs)
 	screen("second-apply", "cluster practice is verified", "apply", "--binary-dir", w.programs)
-	screen("status", "practice serves", "status")
+	screen("status", "practice is ", "status")
 	screen("nothing-due", "no certificate", "certs", "renew")
 	screen("certs-check", "practice: ", "certs", "check")
 	screen("refusal", "error: ", "recover", "--binary-dir", w.programs)
@@ -63,7 +63,7 @@ func TestScreens(t *testing.T) {
 	screen("backup-list", "saved by", "backup", "list")
 	screen("upgrade-plan", "controller-0, ", "plan", "--binary-dir", next)
 	w.onTerminal(t, dir, []string{"exec", "controller-1", "--", "systemctl", "stop", "musterd"})
-	if rows := screen("status-problem", "practice serves", "status"); !strings.HasSuffix(rows, "\nnext: muster apply\n") {
+	if rows := screen("status-problem", "practice is ", "status"); !strings.HasSuffix(rows, "\nnext: muster apply\n") {
 		t.Errorf("the last line is not the next command:\n%s", rows)
 	}
 	w.questionScreens(t, dir, screen)

@@ -192,7 +192,7 @@ func (w *team) checkMissingSecrets() {
 	w.expect("bob", "muster validate", "warning: ...backup.credentials: ...no such file or directory")
 	w.expect("bob", "muster exec controller-0 -- true")
 	w.expect("bob", "muster backup list",
-		"error: the list lacks the backups in s3://backups/prod: reading s3://backups/prod needs the keys of the bucket: ...",
+		"error: the list lacks the backups in s3://backups/prod: reading s3://backups/prod needs the S3 credentials: ...",
 		"hint: get the keys ...")
 	for _, command := range []string{"apply --yes", "certs rotate-ca --yes", "certs recover", "certs export --client app ../out", "reset --yes", "recover"} {
 		w.expect("bob", "muster "+command, "error: decrypt ...: no identity in ... is among its recipients", "hint: pass the private key ...")

@@ -39,7 +39,7 @@ func (c Catalog) windowsAt(want Request) ([]Entry, error) {
 	windows := c.Windows()
 	if want.Timeline != "" && len(windows) > 0 {
 		if windows = archive.Named(windows, want.Timeline); len(windows) == 0 {
-			return nil, hint.Add(fmt.Errorf("the backup has no history %s", want.Timeline), "muster backup list shows the histories")
+			return nil, hint.Add(fmt.Errorf("the backup has no timeline %s", want.Timeline), "muster backup list shows the timelines")
 		}
 	}
 	found := c.only(archive.Candidates(windows, want.At)).Entries
@@ -55,7 +55,7 @@ func (c Catalog) windowsAt(want Request) ([]Entry, error) {
 	for _, e := range found {
 		names = append(names, e.Timeline)
 	}
-	return nil, hint.Add(fmt.Errorf("several histories belong to %s", want.Timeline),
+	return nil, hint.Add(fmt.Errorf("several timelines belong to %s", want.Timeline),
 		"pass one of these to --history: "+strings.Join(names, ", "))
 }
 

@@ -209,7 +209,7 @@ func withdrawals() []decision {
 
 		{"never had a leader", erase, founder(&report.Data{Term: 1}, ""), ""},
 		{"has had a leader", erase, founder(&report.Data{Term: 2}, ""), diagnosis.DataInUse},
-		{"is in the ledger", erase, founder(&report.Data{Term: 1}, "c1"), diagnosis.DataInUse},
+		{"is in the state file", erase, founder(&report.Data{Term: 1}, "c1"), diagnosis.DataInUse},
 		{"has unreadable data", erase, founder(nil, ""), diagnosis.EvidenceMissing},
 	}
 }

@@ -37,7 +37,7 @@ func Remembered(cluster *inventory.Cluster) Reading[diagnosis.Remembered] {
 		}
 	}
 	if ledger.Err() == nil && len(ledger.OrZero().Members) == 0 {
-		return readingOf(count, absent("this workstation has no ledger of its members"))
+		return readingOf(count, absent("this workstation has no state file of its members"))
 	}
 	return readingOf(count, ledger.Err())
 }

@@ -38,7 +38,7 @@ func pressureOf(eviction diskroom.Eviction, disks map[string]diskroom.Disk, h *H
 		}
 		if data := h.Want.Member.DataDir; disks[data].Is(disk) {
 			for _, aside := range h.Facts.Aside {
-				p.Kept = append(p.Kept, fmt.Sprintf("%s that were moved aside to %s", humanize.IBytes(uint64(aside.Bytes)), aside.Path))
+				p.Kept = append(p.Kept, fmt.Sprintf("%s of old data in %s", humanize.IBytes(uint64(aside.Bytes)), aside.Path))
 			}
 			p.Kept = append(p.Kept, "the data of the member in "+data)
 		}

@@ -82,7 +82,7 @@ func readKeys(ctx context.Context, host *remote.Host, files []keyFile) (kubekeys
 	for _, f := range files {
 		paths = append(paths, f.of.sees(f.path))
 	}
-	contents, err := readWhole(ctx, host, "read the keys of Kubernetes", paths...)
+	contents, err := readWhole(ctx, host, "read the control-plane keys", paths...)
 	if err != nil {
 		return nil, err
 	}

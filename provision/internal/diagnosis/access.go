@@ -16,7 +16,7 @@ func remainingAccess(c *cluster) (found Findings) {
 	switch {
 	case len(e.Readers) > 0:
 		f.What = strings.Join(e.Readers, ", ") + " can decrypt the certificate directory, but is not in pki.recipients"
-		f.Next, f.Remedy = apply, "if the inventory is current, run muster apply, and then replace the CA"
+		f.Next, f.Remedy = apply, "if the inventory is current, run muster apply, and then rotate the CA"
 		found = append(found, f)
 	case len(e.Former) > 0:
 		f.What = strings.Join(e.Former, ", ") + " was removed from pki.recipients, but the keys in earlier copies of the certificate directory still work"
@@ -32,7 +32,7 @@ func remainingAccess(c *cluster) (found Findings) {
 	if e.Phase != "" && e.Phase != pki.Settled {
 		found = append(found, Finding{
 			Where: Cluster, Code: RotationUnfinished, Warning: true, Next: rotate,
-			What:   fmt.Sprintf("the replacement of the CA has not ended (phase: %s)", e.Phase),
+			What:   fmt.Sprintf("the CA rotation has not ended (phase: %s)", e.Phase),
 			Remedy: "when all other clients have the files of this phase, run " + rotate.String(),
 		})
 	}

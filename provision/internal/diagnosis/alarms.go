@@ -40,7 +40,7 @@ func blockedWrites(c *cluster) (found Findings) {
 	}
 	found = append(found, Finding{
 		Where: Cluster, Code: WritesBlocked, Needs: Inspection, Next: disarm,
-		What:   "writes are blocked: recover, reset or a change of the server has raised the alarm CORRUPT for that, and has not ended",
+		What:   "writes are blocked: recover, reset or a migration to another server has raised the alarm CORRUPT for that, and has not ended",
 		Remedy: "unless that command still runs, repeat it; to allow writes without it, " + disarm.run(),
 	})
 	return found

@@ -17,7 +17,7 @@ type Risk struct {
 func mayRisk(r Risk) error {
 	switch r.Reason {
 	case OnlyCopy:
-		return foresee(Loss, r.Reason, "the present state cannot be saved, so its data is only moved aside: "+r.Cause,
+		return foresee(Loss, r.Reason, "the present state cannot be saved, so its data is only renamed: "+r.Cause,
 			"correct that, or copy the data directories to a safe place")
 	case WritesNotBlocked:
 		return foresee(Loss, r.Reason, "writes cannot be blocked, so the last ones before the stop may be lost: "+r.Cause,

@@ -66,7 +66,7 @@ func timelines(c *cluster, known []Source) (ours, others []Source) {
 	for _, e := range ends.Where(isOwn).Entries {
 		ours = append(ours, source(e))
 		if head := catalog.HeadOf(e.Window); head.Index > e.Index {
-			ours = append(ours, newSource(WriteEvidence, "the missing end of history "+e.Timeline, head))
+			ours = append(ours, newSource(WriteEvidence, "the missing end of timeline "+e.Timeline, head))
 		}
 	}
 	for _, e := range sinceReset(c, ends).Entries {
@@ -114,7 +114,7 @@ func orphanedLog(c *cluster, known []Source) []Source {
 	if len(rest) == 0 {
 		return nil
 	}
-	s := newSource(WriteEvidence, "the rest of history "+rest[0].Name()+" in the backup location", catalog.HeadOf(rest[0]))
+	s := newSource(WriteEvidence, "the rest of timeline "+rest[0].Name()+" in the backup location", catalog.HeadOf(rest[0]))
 	s.Span = rest[0]
 	copies := ofKind(known, MemberData)
 	if len(copies) > 0 && !slices.ContainsFunc(copies, func(copied Source) bool { return related(copied.Holds, s.Holds) }) {

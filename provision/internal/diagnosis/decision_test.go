@@ -71,7 +71,7 @@ func TestDecisionNamesEveryLoss(t *testing.T) {
 			o.backup.Spans = append(o.backup.Spans, spanOf(name, place(name)))
 		}
 		usable := maps.Clone(truth)
-		remembered := place("the ledger")
+		remembered := place("the state file")
 		o.ledger.Lineage, o.ledger.Reached = text(remembered), remembered.Tip().Revision
 
 		wanted := report.End("c1", place("")) // the source of a requested snapshot has no name

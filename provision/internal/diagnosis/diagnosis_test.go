@@ -126,7 +126,7 @@ func TestFindings(t *testing.T) {
 		"both sides have writes": {3, []accident{on("c", forks(80, 70))}, "c history-differs: recover --from c (choice) blocks"},
 		"only the stopped side":  {3, []accident{on("c", forks(120, 100))}, "c history-differs: recover --from c blocks"},
 		"only the cluster":       {3, []accident{on("c", forks(70, 70))}, "c member-foreign: replace c"},
-		"two histories serve": {3, []accident{on("c", func(h *machine) { h.history.Lineage.ID = 2 })},
+		"two timelines serve": {3, []accident{on("c", func(h *machine) { h.history.Lineage.ID = 2 })},
 			"cluster history-differs: recover --from a (choice) blocks"},
 		"set back":               {1, []accident{on("a", setBackTo(50))}, "cluster set-back: recover --from a (choice) blocks"},
 		"set back, nothing lost": {1, []accident{on("a", setBackTo(90))}, ""},

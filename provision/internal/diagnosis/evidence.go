@@ -42,7 +42,7 @@ type Evidence struct {
 	// Use is read with the APIServerHosts.
 	Use          Reading[StoreUse]           `json:",omitzero" check:"whether Kubernetes uses the cluster"`
 	KubeIdentity Reading[KubeIdentity]       `json:",omitzero" check:"whether the cluster still has its Kubernetes"`
-	Ledger       Reading[workstation.Ledger] `json:",omitzero" check:"the ledger of this workstation"`
+	Ledger       Reading[workstation.Ledger] `json:",omitzero" check:"the state file of this workstation"`
 	Snapshots    Reading[[]catalog.Entry]    `json:",omitzero" check:"the snapshots on this workstation"`
 	// Store is the backup location. It is absent if that is empty.
 	Store    Reading[[]archive.Span] `json:",omitzero" check:"the continuous backup"`
@@ -138,7 +138,7 @@ type APIServerHost struct {
 	// Versions has the tag of the image of each static pod of the control plane. It is part of the check of StaticPods.
 	Versions map[string]string `json:",omitzero"`
 	// Keys is asked for only if the inventory has kubernetes.saveKeys.
-	Keys Reading[[]KubernetesKeys] `json:",omitzero" check:"the keys of Kubernetes"`
+	Keys Reading[[]KubernetesKeys] `json:",omitzero" check:"the control-plane keys"`
 }
 
 // UnlistedMember is a member on a machine that the inventory lacks.

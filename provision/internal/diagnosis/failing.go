@@ -73,7 +73,7 @@ func (h examinedHost) symptom() Finding {
 	case h.unknown():
 		f.Code, f.What = NotRead, "it is not known whether the member serves: "+h.problem()
 	case h.works():
-		f.What = "the member votes, but cannot be asked at its client port: " + h.problem()
+		f.What = "the member votes, but is unreachable at its client port: " + h.problem()
 	case h.contact.silent > 0:
 		f.What += fmt.Sprintf("; the leader has had no contact with it for at least %v", h.contact.silent.Round(time.Second))
 	}

@@ -35,7 +35,7 @@ func fullDisk(c *cluster, h examinedHost) (_ Finding, isFull bool) {
 	case h.MissingMount != "": // that is the wrong disk
 		return f, false
 	case h.DiskBytes > 0 && lacksBytes:
-		f.Remedy = "free disk space: with a full disk the member stops; muster doctor lists data that was moved aside"
+		f.Remedy = "free disk space: with a full disk the member stops; muster doctor lists old data that was renamed"
 	case ok && len(disks) > 0 && disks[0].Dir == h.DataDir && disks[0].lacksInodes():
 		f.What = fmt.Sprintf("only %d inodes are free for %s, so the member can hardly create files", *disks[0].Inodes, h.DataDir)
 		f.Remedy = "delete files on " + disks[0].Mount + "; du --inodes shows where they are"

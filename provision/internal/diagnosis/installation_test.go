@@ -98,7 +98,7 @@ func TestIncidentsOnHosts(t *testing.T) {
 func TestVerdictNamesMembersThatWouldNotStart(t *testing.T) {
 	seen := after(3, on("ac", installed(Installation{Disabled: true})))
 	if got, want := VerdictOf("prod", seen, Of(seen)).Text,
-		"prod serves with 3 of 3 members; 1 may fail, but a, c would not start again"; got != want {
+		"prod is healthy: 3 of 3 members are up; tolerates 1 failure, but a, c would not start again"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

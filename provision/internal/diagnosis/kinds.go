@@ -151,8 +151,8 @@ func table() []rule {
 		{find: lostAddresses},
 		{find: closedRoutes, kinds: []Kind{
 			{Code: NotRead, Effects: Unexplained,
-				Cause:   "A reading has failed, which proves neither health nor damage.",
-				Warning: "unless it can hide a problem, as with a member, a backup or the ledger",
+				Cause:   "A check has failed, which proves neither health nor damage.",
+				Warning: "unless it can hide a problem, as with a member, a backup or the state file",
 				Fix:     "Correct the cause, then `status`."},
 		}},
 		{find: wrongCertificateDir, kinds: []Kind{
@@ -283,7 +283,7 @@ func table() []rule {
 		{find: uninstalledMembers, stage: repair, hiddenBy: by(problemOnSameHost)},
 		{find: distrustingHosts, stage: repair, hiddenBy: by(problemOnSameHost, noPKI), kinds: []Kind{
 			{Code: CertificateWrong,
-				Cause: "A host has missed a replacement of the CA. `doctor` and `certs check` also check each certificate.",
+				Cause: "A host has missed a CA rotation. `doctor` and `certs check` also check each certificate.",
 				Fix:   "`apply`"},
 		}},
 		{find: changedAddresses, stage: repair, kinds: []Kind{
@@ -367,7 +367,7 @@ func table() []rule {
 		}},
 		{find: blockedWrites, hiddenBy: by(anywhere(Interrupted, WritesBlocked)), kinds: []Kind{
 			{Code: WritesBlocked, Alerts: []string{"MusterCorruptAlarm"},
-				Cause: "`recover`, `reset` or a change of the server has blocked writes, and was killed.",
+				Cause: "`recover`, `reset` or a migration to another server has blocked writes, and was killed.",
 				Fix:   "the same command, or `ctl -- alarm disarm`"},
 		}},
 		{find: backupDirs, kinds: []Kind{
@@ -557,7 +557,7 @@ func table() []rule {
 		{find: behindHosts, hiddenBy: by(noPKI)},
 		{find: kubernetesKeys, hiddenBy: by(noPKI), kinds: []Kind{
 			{Code: KubernetesKeysDiffer, Effects: ShowsChanges,
-				Cause: "The [keys of Kubernetes](kubernetes.md#save-the-keys-of-kubernetes) on a node are not the saved ones, " +
+				Cause: "The [control-plane keys](kubernetes.md#save-the-keys-of-kubernetes) on a node are not the saved ones, " +
 					"or the saved ones are not encrypted like the CA key.",
 				Warning: "unless stored Secrets need a key that the node lacks",
 				Fix:     "`apply`; after a plain `kubeadm init`, [put the saved keys back](cluster-down.md#a-lost-control-plane)"},
@@ -580,9 +580,9 @@ func table() []rule {
 			{Code: AccessRemains,
 				Cause:   "A [removed person](security.md#remove-a-person) still has keys that work.",
 				Warning: alwaysWarning,
-				Fix:     "`apply`, then `certs rotate-ca`; rotate the keys of Kubernetes that the finding names"},
+				Fix:     "`apply`, then `certs rotate-ca`; rotate the control-plane keys that the finding names"},
 			{Code: RotationUnfinished,
-				Cause:   "A replacement of the CA has not ended.",
+				Cause:   "A CA rotation has not ended.",
 				Warning: alwaysWarning,
 				Fix:     "`certs rotate-ca`"},
 		}},
@@ -619,7 +619,7 @@ func table() []rule {
 				Warning: alwaysWarning,
 				Fix:     "Set `backup.to`."},
 			{Code: NoKubernetesKeys, Only: Doctor, Effects: Ignorable,
-				Cause:   "The [keys of Kubernetes](kubernetes.md#save-the-keys-of-kubernetes) are not saved yet, so a backup does not bring it back.",
+				Cause:   "The [control-plane keys](kubernetes.md#save-the-keys-of-kubernetes) are not saved yet, so a backup does not bring it back.",
 				Warning: alwaysWarning,
 				Fix:     "`apply`, when the control plane runs."},
 			{Code: CAKeyCopy, Only: Apply, Effects: Ignorable,

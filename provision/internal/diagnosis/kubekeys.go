@@ -24,7 +24,7 @@ func (k KubernetesKeys) Finding() (Finding, bool) {
 		Remedy: apply.run() + ", which saves them; then copy or commit the certificate directory"}
 	switch changed := strings.Join(k.Changed, ", "); {
 	case k.First:
-		f.What = "the keys of Kubernetes are not saved yet"
+		f.What = "the control-plane keys are not saved yet"
 	case len(k.Replaced) > 0:
 		f.What = "the kube-apiserver trusts none of the saved keys in " + strings.Join(k.Replaced, " and ") + ", so earlier tokens or kubeconfigs do not work"
 		f.Next, f.Needs, f.Remedy = status, Choice, k.Choice
@@ -32,7 +32,7 @@ func (k KubernetesKeys) Finding() (Finding, bool) {
 		f.What = "the kube-apiserver has an earlier version of the saved keys (" + changed + ")"
 		f.Needs, f.Remedy = Inspection, "give all control-plane nodes the same files, and "+apply.run()
 	default:
-		f.What = "the keys of Kubernetes differ from the saved ones (" + changed + ")"
+		f.What = "the control-plane keys differ from the saved ones (" + changed + ")"
 	}
 	return f, len(k.Changed) > 0
 }
@@ -47,9 +47,9 @@ type ExposedKeys struct {
 // Finding returns false if nobody knows a key that is in use. A CA rotation does not end it.
 func (e ExposedKeys) Finding() (Finding, bool) {
 	people := strings.Join(e.People, ", ")
-	keys := "keys of Kubernetes that are still in use: " + strings.Join(e.Keys, ", ")
+	keys := "control-plane keys that are still in use: " + strings.Join(e.Keys, ", ")
 	if e.Error != "" {
-		keys = "keys of Kubernetes, which may still be in use: " + e.Error
+		keys = "control-plane keys, which may still be in use: " + e.Error
 	}
 	return Finding{
 		Where: Cluster, Code: AccessRemains, Warning: true, Needs: Inspection, Next: apply,
@@ -62,7 +62,7 @@ func (e ExposedKeys) Finding() (Finding, bool) {
 func unencryptedKeys() Finding {
 	return Finding{
 		Where: Cluster, Code: KubernetesKeysDiffer, Warning: true, Next: apply,
-		What:   "the CA key is encrypted, but the saved keys of Kubernetes are not",
+		What:   "the CA key is encrypted, but the saved control-plane keys are not",
 		Remedy: apply.run() + ", which encrypts them (without a terminal, set MUSTER_CA_PASSPHRASE)",
 	}
 }

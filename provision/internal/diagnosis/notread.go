@@ -112,7 +112,7 @@ func skippedDataChecks(c *cluster) (found Findings) {
 		next := Command{Logs, h.Name}
 		found = append(found, Finding{
 			Where: h.Name, Code: NotRead, Warning: true, Needs: Inspection, Next: next,
-			What:   "the member has given up its last search for wrong data: " + condition.CheckSkipped,
+			What:   "the member has given up its last search for inconsistent data: " + condition.CheckSkipped,
 			Remedy: "it tries again every minute; if this lasts, " + next.run(),
 		})
 	}

@@ -48,7 +48,7 @@ func (p Placement) Refusal(found Findings) (Finding, bool) {
 		f.Remedy = status.run()
 	case p.MemberID != "":
 		f.What = fmt.Sprintf("%s holds the data of member %s, which was removed from the cluster", dir, p.MemberID)
-		f.Remedy = replace.run() + " to use the host for a new member and move that data aside"
+		f.Remedy = replace.run() + " to use the host for a new member and keep that data under another name"
 	default:
 		f.What = dir + " holds the data of a member that is not in the member list of the running cluster"
 		f.Remedy = "if the data is not needed, stop " + p.Unit + " on this host and move the directory away"

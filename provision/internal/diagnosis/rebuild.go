@@ -29,7 +29,7 @@ func rolledBackCA(c *cluster) Findings {
 	if !allDistrust || workstationIsWrong || !c.applyRefuses() {
 		return nil
 	}
-	what := "the members were rolled back to before the replacement of the CA, so none of them can be asked for a repair" + describeLosses(c)
+	what := "the members were rolled back to before the CA rotation, so none of them can be asked for a repair" + describeLosses(c)
 	return withRebuild(c, Finding{Where: Cluster, Code: SetBack, Blocks: true, What: what}, decide(c, Request{}))
 }
 
@@ -118,7 +118,7 @@ func awaitedMajority(c *cluster, v votes, decision Decision) Finding {
 func (v votes) describe(c *cluster) string {
 	switch need := c.quorum(); {
 	case len(v.ready) >= need:
-		return "the members have different histories, and neither side has a majority"
+		return "the members have different timelines, and neither side has a majority"
 	case len(v.usable) >= need:
 		return fmt.Sprintf("only %d of %d members have both their data and a server, and %d are needed", len(v.ready), len(c.voters), need)
 	default:
@@ -242,7 +242,7 @@ func lostWrites(c *cluster) Findings {
 	switch b, clusterID := c.backup, kept.Source.Holds.Cluster; {
 	case len(places) > 0 && kept.Losses[0].Serves:
 		f.Code, f.Blocks = HistoryDiffers, kept.Losses[0].Holds.Cluster == clusterID
-		f.What = fmt.Sprintf("the members serve different histories: %s and %s", kept.Source, places[0])
+		f.What = fmt.Sprintf("the members serve different timelines: %s and %s", kept.Source, places[0])
 	case len(places) > 0:
 		f.What = fmt.Sprintf("the members were rolled back: at revision %d they lack writes that are in %s", live.Revision(),
 			strings.Join(places, " and in "))

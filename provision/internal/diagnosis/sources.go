@@ -44,9 +44,9 @@ type Source struct {
 }
 
 func (s Source) String() string {
-	text := fmt.Sprintf([...]string{"the data on %s", "history %s of the continuous backup", "the snapshot %s", "%s"}[s.Kind], s.Name)
+	text := fmt.Sprintf([...]string{"the data on %s", "timeline %s of the continuous backup", "the snapshot %s", "%s"}[s.Kind], s.Name)
 	if s.Kind == Continuous && s.Span.Periodic {
-		text = "the newest snapshot of history " + s.Name + " in the backup location"
+		text = "the newest snapshot of timeline " + s.Name + " in the backup location"
 	}
 	if s.Holds.Revision > 0 && !s.Holds.Estimated {
 		text += fmt.Sprintf(" (revision %d)", s.Holds.Revision)
@@ -86,7 +86,7 @@ func sourcesOf(c *cluster, from string) (all []Source) {
 		all = slices.DeleteFunc(all, func(s Source) bool { return c.replaced(s.Holds.Cluster) && !revived(c, s) && s.Name != from })
 	}
 	if seen, ok := remembered(c, all); ok {
-		all = append(all, newSource(WriteEvidence, "the ledger", seen))
+		all = append(all, newSource(WriteEvidence, "the state file", seen))
 	}
 	all = slices.Concat(all, backupsOf(c, all), orphanedLog(c, all))
 	if hasOthers := len(ofKind(all, MemberData, Continuous, File)) > 0; hasOthers {

@@ -103,7 +103,7 @@ func splitOff(c *cluster) (found Findings) {
 			Where: h.Name, Code: Split, Next: next,
 			What: fmt.Sprintf("this member serves another cluster (%s, at revision %d), and clients that reach it write there; %s",
 				h.AnsweredCluster(), h.Revision(), describeDivergentKeys(h.DivergentKeys)),
-			Remedy: fmt.Sprintf("%s, which stops it, moves its data aside and adds a new member; for a snapshot of its keys, first %s",
+			Remedy: fmt.Sprintf("%s, which stops it, renames its data and adds a new member; for a snapshot of its keys, first %s",
 				next.run(), save.run()),
 		})
 	}

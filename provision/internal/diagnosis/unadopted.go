@@ -13,7 +13,7 @@ func unadopted(c *cluster) Findings {
 	f := Finding{
 		Where: Cluster, Code: NotInstalled, Next: next,
 		What:   "an etcd that muster does not operate runs on " + names(others, ", "),
-		Remedy: "leave it as it is, or run " + next.String() + " to try the takeover",
+		Remedy: "leave it as it is, or run " + next.String() + " to try the adoption",
 	}
 	switch {
 	case heldSpace(c) != "":

@@ -171,7 +171,7 @@ func lastSteps(c *cluster, hasProblem bool) (found Findings) {
 		f.What = "the record of a restore that was given up is left on " + names(outdated, ", ") + "; that blocks nothing"
 		f.Remedy = apply.run() + " to delete it"
 	case heldSpace(c) != "":
-		f.What = "a restore, a recovery or a change of the server has ended before it replaced any data"
+		f.What = "a restore, a recovery or a migration to another server has ended before it replaced any data"
 		f.Remedy = "unless that command still runs, " + apply.run() + " to give it up and delete those files"
 		f = afterServerChange(c, f)
 	default:

@@ -10,8 +10,10 @@ import (
 
 func TestEverydayIncidents(t *testing.T) {
 	const (
-		all, two = "prod serves with 3 of 3 members; 1 may fail", "prod serves with 2 of 3 members; one more failure stops it"
-		down     = "NO QUORUM: writes fail"
+		all      = "prod is healthy: 3 of 3 members are up; tolerates 1 failure"
+		troubled = "prod is available: 3 of 3 members are up; tolerates 1 failure"
+		two      = "prod is degraded: 2 of 3 members are up; tolerates no failure"
+		down     = "prod is unavailable: NO QUORUM, writes fail"
 		noSSH    = "a host-unreachable: status (machine); b host-unreachable: status (machine); c host-unreachable: status (machine)"
 	)
 	fast, hangs := on("ab", syncs(time.Millisecond)), func(h *machine) { h.condition.DiskPending = 9 * time.Second }
@@ -22,24 +24,25 @@ func TestEverydayIncidents(t *testing.T) {
 		findings string
 	}{
 		"healthy":          {after(3), all, Healthy, ""},
-		"one member":       {after(1), "prod serves with 1 of 1 members; one failure stops it", Healthy, ""},
+		"one member":       {after(1), "prod is healthy: 1 of 1 members is up; tolerates no failure", Healthy, ""},
 		"stopped":          {after(3, on("c", stops)), two, Failing, "c member-stopped: apply"},
 		"two stopped":      {after(3, on("a", waits), on("bc", stops)), down, Failing, "b member-stopped: apply; c member-stopped: apply"},
 		"away and stopped": {after(3, on("a", vanishes), on("b", waits), on("c", stops)), down, Failing, "c member-stopped: apply; a host-unreachable: status (machine)"},
 		"emptied, and a closed route": {after(3, on("c", empties), on("a", func(h *machine) { fail(&h.OwnRoute) })),
 			two + "; some checks were not possible", Failing,
 			"a not-read: status (inspection); c member-emptied: replace c"},
-		"silent": {after(3, on("c", silent)), two + "; c could not be asked; some checks were not possible", HealthUnknown,
+		"silent": {after(3, on("c", silent)),
+			"prod is available: 2 of 3 members are up; tolerates no failure; c is unreachable; some checks were not possible", HealthUnknown,
 			"c not-read: logs c (inspection)"},
-		"silent, but it votes": {after(3, on("c", silent), on("c", lastHeard(0, 0))), all, HealthUnknown,
+		"silent, but it votes": {after(3, on("c", silent), on("c", lastHeard(0, 0))), troubled, HealthUnknown,
 			"c member-failing: logs c (inspection)"},
 		"lost to the leader": {after(3, on("c", vanishes), on("c", lastHeard(time.Minute, 0))), two, Failing,
 			"c host-unreachable: status (machine)"},
-		"no SSH": {after(3, on("abc", refusesSSH)), all + "; the hosts were not examined", Healthy, noSSH},
-		"no route at all": {after(3, on("abc", vanishes)), "UNKNOWN whether prod serves: a, b, c could not be asked", HealthUnknown,
+		"no SSH": {after(3, on("abc", refusesSSH)), troubled + "; the hosts were not examined", Healthy, noSSH},
+		"no route at all": {after(3, on("abc", vanishes)), "UNKNOWN whether prod is available: a, b, c are unreachable", HealthUnknown,
 			"cluster host-unreachable: status (machine)"},
 		"the last copy may be in memory": {after(1, on("a", silent), on("a", func(h *machine) { h.HasData = false })),
-			"UNKNOWN whether prod serves: a could not be asked", HealthUnknown,
+			"UNKNOWN whether prod is available: a is unreachable", HealthUnknown,
 			"cluster not-read: status (machine); a not-read: status (inspection) warning"},
 		"snapshots not read": {after(3, on("a", waits), on("bc", empties), on("b", func(h *machine) { fail(&h.Scheduled) })), down, Failing,
 			"cluster majority-lost: recover (inspection) blocks"},
@@ -50,7 +53,7 @@ func TestEverydayIncidents(t *testing.T) {
 		"two hanging disks":  {after(3, on("bc", hangs)), down, Failing, "b disk-hangs: exec b -- dmesg (disk); c disk-hangs: exec c -- dmesg (disk)"},
 		"lag":                {after(3, on("c", lastHeard(0, time.Minute))), all, Degraded, "c member-lags: doctor (inspection) warning"},
 		"wrong data": {after(3, on("c", func(h *machine) { h.Hash = reading.Value("2") })),
-			"prod serves with 3 of 3 members; none may fail, because c must be repaired first", Failing, "c data-differs: replace c"},
+			"prod is degraded: 3 of 3 members are up; tolerates no failure until c is repaired", Failing, "c data-differs: replace c"},
 		"crash": {after(3, on("c", func(h *machine) { h.log.Crash = "oom-kill" })), all, Degraded,
 			"c member-restarted: logs c (inspection) warning"},
 		"elections": {after(3, on("c", func(h *machine) {
@@ -61,7 +64,7 @@ func TestEverydayIncidents(t *testing.T) {
 			Healthy,
 			"c settings-differ: plan (inventory) warning"},
 		"recover was killed": {after(3, alarm("CORRUPT", SealID), on("ab", func(h *machine) { h.HasData = false })),
-			"WRITES ARE BLOCKED by the alarm CORRUPT: prod serves only reads, with 3 of 3 members; 1 may fail", Failing,
+			"WRITES ARE BLOCKED by the alarm CORRUPT: prod accepts only reads; 3 of 3 members are up; tolerates 1 failure", Failing,
 			"cluster majority-lost: recover --from a blocks; cluster writes-blocked: ctl -- alarm disarm (inspection)"},
 	} {
 		found := Of(c.seen)
@@ -95,7 +98,7 @@ func TestAllow(t *testing.T) {
 		"without a minority":           {LeaveOut, "ab", after(5), true},
 		"without half":                 {LeaveOut, "ab", after(4), false},
 		"first installation":           {LeaveOut, "a", after(3, on("abc", isNew)), false},
-		"heal without the ledger":      {Heal, "a", after(3, func(o *scenario) { fail(&o.Ledger) }), false},
+		"heal without the state file":  {Heal, "a", after(3, func(o *scenario) { fail(&o.Ledger) }), false},
 		"heal with a host away":        {Heal, "a", after(5, on("e", vanishes)), true},
 		"recover what serves":          {Salvage, "", after(3), false},
 		"recover what is unknown":      {Salvage, "", after(3, on("abc", silent)), true},

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/dustin/go-humanize/english"
 )
 
 // Writes says whether clients can write. Scripts depend on the values.
@@ -58,19 +60,19 @@ func VerdictOf(name string, e Evidence, found Findings) Verdict {
 	c := withoutOutcasts(e)
 	t := c.tally()
 	v := Verdict{Writes: WritesUnknown, Voters: len(c.voters), Serving: len(t.working)}
-	unasked := strings.Join(t.unknown, ", ") + " could not be asked"
+	unasked := strings.Join(t.unknown, ", ") + " " + english.PluralWord(len(t.unknown), "is", "are") + " unreachable"
 	_, elsewhere := found.With(OtherCluster, NotInstalled).First()
 	switch serves := c.Serves(); {
 	case elsewhere:
-		v.Text = "UNKNOWN whether " + name + " serves: the hosts of this inventory are not its members"
+		v.Text = "UNKNOWN whether " + name + " is available: the hosts of this inventory are not its members"
 	case c.lacksQuorum() && (!serves || found.has(DiskHangs)):
-		v.Writes, v.Text = WritesFail, "NO QUORUM: writes fail"
+		v.Writes, v.Text = WritesFail, name+" is unavailable: NO QUORUM, writes fail"
 	case c.splitText != "" && len(c.apart) == 0:
 		v.Writes, v.Serving, v.Text = WritesWork, len(sidesOf(c)[0]), "a person must choose one of them"
 	case serves:
 		v.Serving = max(v.Serving, c.quorum()) // a member serves only with a majority
 		v.MayFail = max(0, v.Serving-c.quorum()-len(workingWithWrongData(c, found)))
-		v.Writes, v.Text = describeService(c, found, name, v)
+		v.Writes, v.Text = describeService(c, found, name, v, len(t.unknown))
 		if len(t.unknown) > 0 {
 			v.Text += "; " + unasked
 		}
@@ -83,7 +85,7 @@ func VerdictOf(name string, e Evidence, found Findings) Verdict {
 	case len(leaderlessHosts(c)) > 0:
 		v.Text = "NO QUORUM among the members that answer: writes through " + names(leaderlessHosts(c), ", ") + " fail; " + unasked
 	default:
-		v.Text = "UNKNOWN whether " + name + " serves: " + unasked
+		v.Text = "UNKNOWN whether " + name + " is available: " + unasked
 	}
 	v = withKubernetes(c, found, v)
 	v.Text = c.splitText + v.Text
@@ -98,18 +100,17 @@ func workingWithWrongData(c *cluster, found Findings) []host {
 	})
 }
 
-// describeService describes a cluster that has a quorum.
-func describeService(c *cluster, found Findings, name string, v Verdict) (Writes, string) {
-	with := fmt.Sprintf("with %d of %d members; ", v.Serving, v.Voters)
+// describeService describes a cluster that has a quorum. unknown is the number of voters that may be up or down.
+func describeService(c *cluster, found Findings, name string, v Verdict, unknown int) (Writes, string) {
+	with := fmt.Sprintf("%d of %d members %s up; tolerates ", v.Serving, v.Voters, english.PluralWord(v.Serving, "is", "are"))
+	damaged := workingWithWrongData(c, found)
 	switch {
 	case v.MayFail > 0:
-		with += fmt.Sprintf("%d may fail", v.MayFail)
-	case len(workingWithWrongData(c, found)) > 0:
-		with += "none may fail, because " + names(workingWithWrongData(c, found), ", ") + " must be repaired first"
-	case v.Serving < v.Voters:
-		with += "one more failure stops it"
+		with += english.Plural(v.MayFail, "failure", "")
+	case len(damaged) > 0:
+		with += "no failure until " + names(damaged, ", ") + " is repaired"
 	default:
-		with += "one failure stops it"
+		with += "no failure"
 	}
 	if fragile := only(c.hosts, func(h host) bool {
 		_, cannot := found.Having(NoRestart).About(h.Name)
@@ -119,13 +120,20 @@ func describeService(c *cluster, found Findings, name string, v Verdict) (Writes
 	}
 	for _, alarm := range []string{"CORRUPT", "NOSPACE"} {
 		if len(c.alarmed(alarm)) > 0 {
-			return WritesFail, fmt.Sprintf("WRITES ARE BLOCKED by the alarm %s: %s serves only reads, %s", alarm, name, with)
+			return WritesFail, fmt.Sprintf("WRITES ARE BLOCKED by the alarm %s: %s accepts only reads; %s", alarm, name, with)
 		}
 	}
 	if !slices.ContainsFunc(c.serving(), func(h host) bool { return h.Answers() }) {
-		return WritesUnknown, fmt.Sprintf("UNKNOWN whether clients can connect: %s has a quorum %s", name, with)
+		return WritesUnknown, fmt.Sprintf("UNKNOWN whether clients can connect: %s has a quorum; %s", name, with)
 	}
-	return WritesWork, name + " serves " + with
+	state := "healthy"
+	if _, hasProblem := found.First(); hasProblem || unknown > 0 || found.has(NotRead) {
+		state = "available"
+	}
+	if v.Serving+unknown < v.Voters || len(damaged) > 0 {
+		state = "degraded"
+	}
+	return WritesWork, name + " is " + state + ": " + with
 }
 
 // unexamined ends a verdict with what is missing from it.

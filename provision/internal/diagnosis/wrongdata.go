@@ -123,7 +123,7 @@ func outvoted(hashed, right []host) (found Findings) {
 // undecidedKeys blocks, because a replacement could remove the last member with the right keys.
 func undecidedKeys(c *cluster, first host, what string) (found Findings) {
 	if copies := only(c.hosts, func(h host) bool { return h.mayBeCopy() && h.isHashed() }); len(copies) > 0 {
-		what += "; the data of " + names(copies, ", ") + " does not count, because it may be a copy of the wrong data"
+		what += "; the data of " + names(copies, ", ") + " does not count, because it may be a copy of the inconsistent data"
 	}
 	found = append(found, Finding{
 		Where: Cluster, Code: DataDiffers, Blocks: true, Needs: Choice, Next: recoverFrom(first), What: what,

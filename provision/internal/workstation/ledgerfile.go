@@ -81,7 +81,7 @@ func EndCopy(cluster *inventory.Cluster, keep bool) error {
 			err = os.Remove(path)
 		}
 		if err != nil {
-			return fmt.Errorf("end the ledger of the copy: %w", err)
+			return fmt.Errorf("end the state file of the copy: %w", err)
 		}
 	}
 	return nil
@@ -108,7 +108,7 @@ func readStateFile(path string) (Ledger, error) {
 		return Ledger{}, nil
 	}
 	if err != nil {
-		return Ledger{}, fmt.Errorf("read the ledger: %w", err)
+		return Ledger{}, fmt.Errorf("read the state file: %w", err)
 	}
 	var s stored
 	err = json.Unmarshal(text, &s)
@@ -125,7 +125,7 @@ func readStateFile(path string) (Ledger, error) {
 // nothing. A damaged file is replaced; one of a newer format is left as it is.
 func Update(cluster *inventory.Cluster, change func(*Ledger)) error {
 	if err := update(cluster, LedgerPath(cluster), change); err != nil {
-		return fmt.Errorf("update the ledger of cluster %s: %w", cluster.Name, err)
+		return fmt.Errorf("update the state file of cluster %s: %w", cluster.Name, err)
 	}
 	return nil
 }

@@ -77,6 +77,6 @@ func (p *Plan) noteOn(v *version) {
 	case kubeobject.Claims, kubeobject.Volumes:
 		p.note("the data of volumes is not restored; a volume with the reclaim policy Delete was deleted with its claim")
 	case kubeobject.Services:
-		p.note("the address of a load balancer may have been given away; the Service then gets another one")
+		p.note("the address of a load balancer may have been assigned to another Service; the Service then gets another one")
 	}
 }

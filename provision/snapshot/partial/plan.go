@@ -136,7 +136,8 @@ func (p *Plan) Refusal() error {
 	if len(p.Unverified) == 0 || p.source.Unverified == WriteAnyway {
 		return nil
 	}
-	return hint.Add(fmt.Errorf("nothing was changed, because %s may harm the cluster: %s", keyname.Printable(p.Unverified[0].Key), p.Unverified[0].Reason),
+	return hint.Add(fmt.Errorf("nothing was changed, because %s may damage the cluster: %s",
+		keyname.Printable(p.Unverified[0].Key), p.Unverified[0].Reason),
 		"pass --unverified skip to restore the other keys, or --unverified write after you have checked each unverified key")
 }
 

@@ -123,7 +123,7 @@ func (s Source) request(cluster *inventory.Cluster) (want provision.ArchiveReque
 		return want, err
 	}
 	if _, want.Object = s.split(); want.Object != "" && s.At+s.History != "" {
-		return want, usage.Error(fmt.Errorf("%s is one snapshot", s.File), "omit the time and the history, or pass the location instead")
+		return want, usage.Error(fmt.Errorf("%s is one snapshot", s.File), "omit the time and the timeline, or pass the location instead")
 	}
 	want.History, want.TryAll = s.History, s.TryAll
 	want.At, err = ParseTime(s.At)

@@ -12,7 +12,7 @@ import (
 // HistoryTitle names the history of a span for people. A backup has the addresses of its cluster,
 // but not the name, so only a cluster on the hosts of the inventory is called by its name.
 func HistoryTitle(cluster *inventory.Cluster, s archive.Span) string {
-	title := "history " + archive.ShortID(s.Name())
+	title := "timeline " + archive.ShortID(s.Name())
 	var addresses []string
 	for endpoint := range strings.SplitSeq(s.Endpoints, ",") {
 		if slices.ContainsFunc(cluster.Hosts, func(h inventory.Host) bool { return h.ClientURL() == endpoint }) {

@@ -17,10 +17,10 @@ func NoArguments(cmd *cobra.Command, args []string) error {
 // The help texts of the flags that commands of several groups have.
 const (
 	EtcdPrefixUsage  = "the --etcd-prefix of the kube-apiserver (default: detected)"
-	HistoryUsage     = "ID of a history in the continuous backup, from muster backup list"
+	HistoryUsage     = "ID of a timeline in the continuous backup, from muster backup list"
 	IdentityUsage    = "age identity file that decrypts the backup"
 	NewCAUsage       = "create a new CA if certificates are needed and the CA key is lost; every client then needs new files"
-	CopyUsage        = "make a separate cluster, which leaves the backups, the ledger and the kube-apiservers of the original alone"
+	CopyUsage        = "make a separate cluster, which leaves the backups, the state file and the kube-apiservers of the original alone"
 	OtherServerUsage = "that its hosts get another server"
 	DowngradeUsage   = "go back from a release that is newer than this muster"
 )

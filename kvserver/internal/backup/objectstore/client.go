@@ -113,7 +113,7 @@ type keyFile struct{ credentials.FileAWSCredentials }
 func (f *keyFile) RetrieveWithCredContext(c *credentials.CredContext) (credentials.Value, error) {
 	file, err := ini.LoadSources(ini.LoadOptions{SpaceBeforeInlineComment: true, InsensitiveKeys: true, SkipUnrecognizableLines: true}, f.Filename)
 	if err != nil {
-		return credentials.Value{}, hint.Add(fmt.Errorf("read the keys of the bucket: %w", err), "correct %s", f.Filename)
+		return credentials.Value{}, hint.Add(fmt.Errorf("read the S3 credentials: %w", err), "correct %s", f.Filename)
 	}
 	profiles := slices.DeleteFunc(file.Sections(), func(s *ini.Section) bool { return len(s.Keys()) == 0 })
 	for _, name := range []string{os.Getenv("AWS_PROFILE"), "default"} {

@@ -15,7 +15,8 @@ import (
 	"muster/provision/internal/step/preflight"
 )
 
-const changeServerFirst = "change the server on the present hosts first, with muster apply; or keep the present server for the new hosts"
+const changeServerFirst = "migrate to the other server on the present hosts first, with muster apply; " +
+	"or keep the present server for the new hosts"
 
 // RunningServers returns the servers of the members that new ones will join; none if no host joins. Members that
 // are about to leave count, too: the new ones get their data from them.

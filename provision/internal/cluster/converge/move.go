@@ -120,7 +120,7 @@ func (s *Roller) move(ctx context.Context, h *engine.Host) error {
 			return err
 		}
 	}
-	if err := h.ChangeByScript(ctx, "moved the former data aside, as "+former, hostdata.EndCopy(from.Path, to, former)); err != nil {
+	if err := h.ChangeByScript(ctx, "renamed the former data to "+former, hostdata.EndCopy(from.Path, to, former)); err != nil {
 		return err
 	}
 	h.Note("to delete the former data: " + shellword.Join(append([]string{"muster", "exec", h.Name, "--", "rm", "-rf"}, left...)...))

@@ -56,7 +56,7 @@ func (p *Pictures) take(ctx context.Context, hosts []*engine.Host, mode baseline
 		p.taking.Go(func() {
 			var err error
 			if m.now, m.worked, err = baseline.Take(ctx, host, p.s.Cluster.Name, owners, mode); err != nil {
-				p.s.Log.Debug("take a picture", "host", m.name, "error", err)
+				p.s.Log.Debug("record a baseline", "host", m.name, "error", err)
 			}
 			switch saved := p.saved[m.key]; {
 			case mode == baseline.Read && saved.Taken.After(m.worked.Taken):

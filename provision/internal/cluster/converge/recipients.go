@@ -33,7 +33,7 @@ func (s *Certificates) planSharing(p *plan.Plan) error {
 	if change.Pending { // without its path, which differs between checkouts
 		add(plan.Update, plan.Directory, filepath.Base(s.Cluster.PKI.Dir), "all private keys are encrypted for pki.recipients")
 	} else if s.pki.Exposure(desired.Certificates(s.Cluster)).Unencrypted {
-		add(plan.Update, plan.Directory, filepath.Base(s.Cluster.PKI.Dir), "the saved keys of Kubernetes are encrypted like the CA key")
+		add(plan.Update, plan.Directory, filepath.Base(s.Cluster.PKI.Dir), "the saved control-plane keys are encrypted like the CA key")
 	}
 	return nil
 }
@@ -42,7 +42,7 @@ func (s *Certificates) afterRemoval() string {
 	begun := s.pki.Exposure(desired.Certificates(s.Cluster)).Phase != pki.Settled
 	text := "this key can still decrypt earlier copies of the directory, so replace "
 	if kubekeys.Exist(s.Cluster) {
-		text += "the keys of Kubernetes as its manual describes, and "
+		text += "the control-plane keys as its manual describes, and "
 	}
 	return text + diagnosis.Replacement(s.Cluster.PKI.External, begun)
 }
@@ -71,9 +71,9 @@ func (s *Certificates) Share(ctx context.Context) error {
 func (s *Certificates) encryptKubernetesKeys(ctx context.Context) {
 	switch changed, err := s.pki.EncryptKubernetesKeys(ctx); {
 	case err != nil:
-		text := fmt.Sprintf("the saved keys of Kubernetes are still not encrypted: %v; %s", err, hint.Of(err))
+		text := fmt.Sprintf("the saved control-plane keys are still not encrypted: %v; %s", err, hint.Of(err))
 		s.Report(engine.Warning, "certificates", "", text)
 	case changed:
-		s.Changed("certificates", "encrypted the saved keys of Kubernetes like the CA key; replace your copies of "+s.Cluster.PKI.Dir)
+		s.Changed("certificates", "encrypted the saved control-plane keys like the CA key; replace your copies of "+s.Cluster.PKI.Dir)
 	}
 }

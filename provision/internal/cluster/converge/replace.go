@@ -141,7 +141,7 @@ func MakeRoom(ctx context.Context, h *engine.Host) error {
 	}
 	for range h.Take(plan.MoveDataAside) {
 		dir, to := h.Want.Member.DataDir, aside(h)
-		if err := h.ChangeByScript(ctx, fmt.Sprintf("moved the data in %s aside, as %s", dir, path.Base(to)), hostdata.Move(dir, to)); err != nil {
+		if err := h.ChangeByScript(ctx, fmt.Sprintf("renamed the data in %s to %s", dir, path.Base(to)), hostdata.Move(dir, to)); err != nil {
 			return err
 		}
 		h.MarkData(actual.DataAbsent)

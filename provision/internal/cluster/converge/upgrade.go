@@ -64,7 +64,8 @@ func (s *Migration) checkUpgrades(ctx context.Context) error {
 		return nil
 	}
 	cause := fmt.Errorf("the server cannot change from %s to %s while %s", s.ServerChange.From, s.ServerChange.To, obstacle)
-	return engine.Local(hint.Add(cause, "set server.binary back, and repeat this command; change the server afterwards, with muster apply"))
+	return engine.Local(hint.Add(cause,
+		"set server.binary back, and repeat this command; migrate to the other server afterwards, with muster apply"))
 }
 
 // FindServerChange sets ServerChange. The programs must have been found.

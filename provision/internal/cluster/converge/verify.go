@@ -42,7 +42,7 @@ func recordIDs(ctx context.Context, h *engine.Host, v etcdclient.View) error {
 	if was := h.Facts.Record.ClusterID; was != "" && was != cluster {
 		cause := fmt.Errorf("%s: the member is in cluster %s, but this host was in cluster %s, "+
 			"so the data directory belongs to another cluster", h.Name, cluster, was)
-		return hint.Add(cause, "run muster status: it offers to take over data that was restored by hand; "+
+		return hint.Add(cause, "run muster status: it offers to adopt data that was restored by hand; "+
 			"otherwise stop the member and restore the right directory")
 	}
 	h.Take(plan.WriteIDs)

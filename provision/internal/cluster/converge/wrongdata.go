@@ -15,7 +15,7 @@ import (
 // accepts writes again.
 func (s *Membership) Isolate(ctx context.Context) error {
 	for _, h := range s.Only(func(h *engine.Host) bool { return h.Role == engine.Replaced && s.surveyor.wrongData[h.Name] != 0 }) {
-		err := h.ChangeByScript(ctx, "stopped the member with wrong data", remote.Command{
+		err := h.ChangeByScript(ctx, "stopped the member with inconsistent data", remote.Command{
 			Label: "stop " + h.Unit().Title(), Functions: supervisor.Functions(h.Want), Script: "unit_stop",
 		})
 		if err != nil {

@@ -24,5 +24,8 @@ func CopyData(from, to, memberID, user, group string) remote.Command {
 
 // EndCopy returns the command that moves the source of a copy aside, after the member runs with the copy.
 func EndCopy(from, to, aside string) remote.Command {
-	return remote.Command{Label: "move the former data aside", Functions: MoveFunctions, Script: `rm -f "$2/` + CopyMark + `"; put_aside "$1" "$3"`, Args: []string{from, to, aside}}
+	return remote.Command{
+		Label: "rename the former data", Functions: MoveFunctions,
+		Script: `rm -f "$2/` + CopyMark + `"; put_aside "$1" "$3"`, Args: []string{from, to, aside},
+	}
 }

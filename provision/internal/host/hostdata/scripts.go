@@ -47,7 +47,7 @@ var moveSource string
 // Move returns the command that moves the data in a directory aside. It does nothing if the copy
 // exists, so a new move needs a new name.
 func Move(dir, aside string) remote.Command {
-	return remote.Command{Label: "move the data aside", Functions: MoveFunctions, Script: `put_aside "$1" "$2"`, Args: []string{dir, aside}}
+	return remote.Command{Label: "rename the data", Functions: MoveFunctions, Script: `put_aside "$1" "$2"`, Args: []string{dir, aside}}
 }
 
 // MoveBack returns the command that undoes Move. What the directory has meanwhile is moved to other.

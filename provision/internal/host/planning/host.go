@@ -94,7 +94,7 @@ func (c *comparison) replaced() {
 	}
 	// A member that runs in an emptied directory records its removal there.
 	if dir := c.Want.Member.DataDir; c.Have.Data == actual.DataFilled || c.Have.MemberRuns() {
-		c.add(plan.MoveDataAside, plan.Update, plan.Directory, dir, "what it holds is moved aside, to "+c.Aside)
+		c.add(plan.MoveDataAside, plan.Update, plan.Directory, dir, "its content is kept as "+c.Aside)
 		if !c.Have.DataIsMountPoint {
 			c.Have.Files = maps.Clone(c.Have.Files)
 			delete(c.Have.Files, dir)

@@ -87,9 +87,9 @@ func (a examination) checkHost(checks ...preflight.Check) preflight.Check {
 		if e.Facts.Adoption == (actual.Adoption{}) && slices.ContainsFunc(a.Hosts, moved) {
 			switch {
 			case !a.proved():
-				e.Problem("the cluster was taken over without this host", "run muster apply, which adds hosts to the cluster")
+				e.Problem("the cluster was adopted without this host", "run muster apply, which adds hosts to the cluster")
 			case e.Facts.Record.ClusterID == "":
-				e.Problem("the cluster was taken over, and this host has no member", "run muster status, which names the repair")
+				e.Problem("the cluster was adopted, and this host has no member", "run muster status, which names the repair")
 			}
 			return nil
 		}
@@ -203,7 +203,8 @@ func (a examination) checkHandover(ctx context.Context, problems *preflight.Erro
 	a.rights = seen.Rights
 	alive, members := len(a.oldCluster().answering()), max(len(a.Observer.Roster.Members), len(a.Hosts))
 	if alive <= members/2 && !seen.Denied && !seen.WrongPassword {
-		problems.Add(a.Cluster.Name, fmt.Sprintf("only %d of %d members answer and have a leader, which is not a majority, so the cluster cannot be taken over", alive, members), "start etcd on the other hosts first")
+		problems.Add(a.Cluster.Name, fmt.Sprintf("only %d of %d members answer and have a leader, which is not a majority, "+
+			"so the cluster cannot be adopted", alive, members), "start etcd on the other hosts first")
 	} else if refusal := seen.Refusal(); refusal != nil {
 		problems.Add(a.Cluster.Name, refusal.Cause, refusal.Fix)
 	}

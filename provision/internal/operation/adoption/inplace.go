@@ -72,7 +72,7 @@ func (a transfer) takeOver(ctx context.Context, c *membership.Clients, h *engine
 	}
 	if err == nil {
 		adoption.Done = true
-		return writeAdoption(ctx, h, adoption, "recorded that the member was taken over")
+		return writeAdoption(ctx, h, adoption, "recorded that the member was adopted")
 	}
 	if ctx.Err() != nil || errors.Is(err, remote.ErrConnectionLost) {
 		return err

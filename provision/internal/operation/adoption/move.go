@@ -368,5 +368,5 @@ func (a *Adoption) Finish(ctx context.Context, h *engine.Host) error {
 		return nil
 	}
 	adoption.Done = true
-	return writeAdoption(ctx, h, adoption, "recorded that the member was taken over")
+	return writeAdoption(ctx, h, adoption, "recorded that the member was adopted")
 }

@@ -30,7 +30,8 @@ func (a transfer) returnAll(ctx context.Context) error {
 		if h := a.Hosts[i]; h.Facts.Adoption == (actual.Adoption{}) && h.Facts.Record.ClusterID != "" {
 			return engine.OnHost(h.Name, hint.Add(fmt.Errorf("%s has joined after the adoption, so it has no old member to return to", h.Name), fmt.Sprintf("run muster remove %s first, and remove the host from the inventory", h.Name)))
 		}
-		return engine.OnHost(a.Hosts[i].Name, hint.Add(fmt.Errorf("%s was not taken over, but other hosts were", a.Hosts[i].Name), "run muster adopt again to complete the adoption first"))
+		return engine.OnHost(a.Hosts[i].Name, hint.Add(fmt.Errorf("%s was not adopted, but other hosts were", a.Hosts[i].Name),
+			"run muster adopt again to complete the adoption first"))
 	}
 	if err := a.prepareReturn(ctx); err != nil {
 		return err

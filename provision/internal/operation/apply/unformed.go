@@ -46,7 +46,7 @@ func planClearing(s *converge.State, hosts []*engine.Host) *plan.Plan {
 		p.Changes = append(p.Changes, plan.Change{
 			Host: h.Name, Action: plan.Update, Kind: plan.Directory, Name: h.Want.Member.DataDir, Task: plan.MoveDataAside,
 			Details: []string{
-				"the member stops, and its data is moved aside: it has never had a leader, and has other addresses than the inventory",
+				"the member stops, and its data is renamed and kept: it has never had a leader, and has other addresses than the inventory",
 			},
 		})
 	}

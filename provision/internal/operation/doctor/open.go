@@ -44,7 +44,7 @@ func kubernetesKeys(c *inventory.Cluster) diagnosis.Findings {
 	if !hasControlPlane || !kubekeys.Wanted(c) || kubekeys.Exist(c) {
 		return nil
 	}
-	const what = "the keys of Kubernetes are not saved yet"
+	const what = "the control-plane keys are not saved yet"
 	return diagnosis.Findings{openPoint(diagnosis.NoKubernetesKeys, what, "when the control plane runs, run muster apply")}
 }
 

@@ -68,7 +68,7 @@ each_aside "$1" moved_today`
 // itself is damaged then, and each replacement would keep a copy of the data.
 func notReplacedToday(ctx context.Context, h *engine.Host) error {
 	moved, err := query.All(ctx, h.Remote, remote.Command{
-		Label: "look for data that was moved aside", Functions: hostdata.LookFunctions, Script: movedTodayScript,
+		Label: "look for old data that was renamed", Functions: hostdata.LookFunctions, Script: movedTodayScript,
 		Args: []string{path.Clean(h.Want.Member.DataDir)},
 	})
 	if err != nil {

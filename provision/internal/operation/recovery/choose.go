@@ -82,7 +82,7 @@ func findOf(cluster string, d diagnosis.Decision, from string) (*Choice, error) 
 	case d.Source == nil:
 		return nil, hint.Add(fmt.Errorf("%s has no data that can be used", from), "choose one of the others, or omit --from")
 	case from == "" && len(d.Best) > 1:
-		return nil, hint.Add(fmt.Errorf("%s and %s have different histories", d.Best[0], d.Best[1]), d.Advice())
+		return nil, hint.Add(fmt.Errorf("%s and %s have different timelines", d.Best[0], d.Best[1]), d.Advice())
 	case d.Source.Kind != diagnosis.MemberData && d.Copies[0].Data.WrongData != "":
 		return nil, hint.Add(fmt.Errorf("%s has a wrong value", d.Copies[0]), d.Advice())
 	case d.Source.Kind != diagnosis.MemberData:

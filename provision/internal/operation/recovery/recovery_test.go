@@ -41,7 +41,7 @@ func TestChoose(t *testing.T) {
 		"a learner is no part of the quorum":      {[]Copy{a, learner}, "", []string{"d", "a"}, false, ""},
 		"a copy that was named":                   {[]Copy{a, b, other}, "b", []string{"b", "e", "a"}, false, ""},
 		"two clusters":                            {[]Copy{a, other}, "", nil, false, choice("e for the data on e")},
-		"two histories":                           {[]Copy{a, forked}, "", nil, false, choice("f for the data on f (revision 150)")},
+		"two timelines":                           {[]Copy{a, forked}, "", nil, false, choice("f for the data on f (revision 150)")},
 		"a clone is no second vote":               {[]Copy{original, clone}, "", []string{"a", "c"}, false, ""},
 		"a lost log is no vote":                   {[]Copy{a, withoutLog}, "", []string{"a", "c"}, false, ""},
 		"no such copy":                            {[]Copy{a}, "b", nil, false, "choose one of the others, or omit --from"},
@@ -98,12 +98,12 @@ func TestWrongDataBesideAnEqualBackupNeedsFrom(t *testing.T) {
 
 func TestOnlyAnEqualCopyReplacesTheAcceptedOne(t *testing.T) {
 	for name, change := range map[string]func(*Copy, *report.Data){
-		"equal":           func(*Copy, *report.Data) {},
-		"older term":      func(c *Copy, _ *report.Data) { c.Term-- },
-		"shorter log":     func(c *Copy, _ *report.Data) { c.Index-- },
-		"another history": func(c *Copy, _ *report.Data) { c.Differs = true },
-		"another cluster": func(c *Copy, _ *report.Data) { c.Cluster = "2" },
-		"wrong value":     func(_ *Copy, d *report.Data) { d.WrongData = "the keys differ" },
+		"equal":            func(*Copy, *report.Data) {},
+		"older term":       func(c *Copy, _ *report.Data) { c.Term-- },
+		"shorter log":      func(c *Copy, _ *report.Data) { c.Index-- },
+		"another timeline": func(c *Copy, _ *report.Data) { c.Differs = true },
+		"another cluster":  func(c *Copy, _ *report.Data) { c.Cluster = "2" },
+		"wrong value":      func(_ *Copy, d *report.Data) { d.WrongData = "the keys differ" },
 	} {
 		used := Copy{Host: "a", Cluster: "1", Term: 5, Index: 100}
 		next, data := used, &report.Data{}

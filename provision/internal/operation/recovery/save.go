@@ -120,11 +120,11 @@ func (r *Recovery) saveOtherHistory(ctx context.Context) error {
 	other := r.chosen.Copies[at]
 	file, contents, err := r.tools.Keep(ctx, r.observer.Sources(), other.Host, r.members.BackupDir("before-restore"))
 	if err != nil {
-		r.Report(engine.Warning, "save", other.Host, fmt.Sprintf("the other history cannot be saved (%v); its data is only moved aside", err))
+		r.Report(engine.Warning, "save", other.Host, fmt.Sprintf("the other timeline cannot be saved (%v); its data is only renamed", err))
 		return ctx.Err()
 	}
 	r.Other, r.Past.Revision = file, max(r.Past.Revision, contents.Revision)
-	r.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: the history of %s", file, other.Host))
+	r.Report(engine.Note, "save", "", fmt.Sprintf("saved %s: the timeline of %s", file, other.Host))
 	return nil
 }
 

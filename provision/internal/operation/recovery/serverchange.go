@@ -22,7 +22,7 @@ func hasAllWrites(found Choice) (bool, error) {
 	case len(found.Without) > 0:
 		cause = "the data on " + strings.Join(found.Without, ", ") + " cannot be read"
 	case slices.ContainsFunc(found.Copies, found.isOther):
-		cause = "the members have different histories"
+		cause = "the members have different timelines"
 	default:
 		return true, nil
 	}
@@ -38,7 +38,7 @@ func (r *Recovery) PrepareChange(ctx context.Context) error {
 	}
 	need := size + restore.Room(size) // with the snapshot that is made of the data
 	found, err := preflight.Examiner{Run: r.Run, Store: r.pki}.Examine(r.Hosts, func(e *preflight.Exam) error {
-		datasource.CheckRoom(e, "the change of the server", need)
+		datasource.CheckRoom(e, "the migration to another server", need)
 		return nil
 	})
 	if err != nil {

@@ -66,7 +66,7 @@ func (s Source) describe(c snapshot.Contents) string {
 		text += "cluster " + s.ClusterID + ", "
 	}
 	if s.History != "" {
-		text += "history " + s.History + ", "
+		text += "timeline " + s.History + ", "
 	}
 	if !s.Time.IsZero() {
 		text += "state of " + s.Time.Local().Format(time.DateTime) + ", "

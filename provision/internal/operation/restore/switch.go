@@ -125,7 +125,7 @@ func (s *Switch) retire(ctx context.Context, h *engine.Host) error {
 		return err
 	}
 	if state.Aside != "" {
-		sentence := fmt.Sprintf("moved the data in %s aside, as %s", dir, path.Base(state.Aside))
+		sentence := fmt.Sprintf("renamed the data in %s to %s", dir, path.Base(state.Aside))
 		if err := h.ChangeByScript(ctx, sentence, hostdata.Move(dir, state.Aside)); err != nil {
 			return err
 		}

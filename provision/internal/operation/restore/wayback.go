@@ -260,7 +260,7 @@ func (s *rollback) savePresent(ctx context.Context) error {
 	switch {
 	case saved != nil:
 		s.before, err = saved.Path, nil
-		s.Report(engine.Warning, "save", "", fmt.Sprintf("writes after revision %d will be only in the data that is moved aside", saved.Revision))
+		s.Report(engine.Warning, "save", "", fmt.Sprintf("writes after revision %d will be only in the renamed old data", saved.Revision))
 		s.past.saw(saved.Revision)
 	case ctx.Err() == nil && !errors.Is(err, snapshot.ErrPlace):
 		if err := s.downtime.stopMembers(ctx); err != nil {
@@ -274,7 +274,7 @@ func (s *rollback) savePresent(ctx context.Context) error {
 	case err != nil && s.plan.course().LosesWrites:
 		return s.risks.Permit(ctx, converge.Risk(diagnosis.OnlyCopy, err.Error()))
 	case err != nil: // to refuse would leave an interrupted restore unfinished
-		s.Report(engine.Warning, "save", "", fmt.Sprintf("the present state cannot be saved (%v); its data is only moved aside", err))
+		s.Report(engine.Warning, "save", "", fmt.Sprintf("the present state cannot be saved (%v); its data is only renamed", err))
 	}
 	if !s.plan.course().Inherits {
 		return nil

@@ -154,7 +154,7 @@ func checkMoved(seen diagnosis.Evidence, findings diagnosis.Findings) error {
 		switch {
 		case f.Where == diagnosis.Cluster || f.Needs != "":
 		case slices.ContainsFunc(seen.Hosts, func(h diagnosis.Host) bool { return h.Name == f.Where && h.Serves() }):
-			fix = "the member still serves: replace the CA with its old address in the inventory, and enter the new one afterwards"
+			fix = "the member still serves: rotate the CA with its old address in the inventory, and enter the new one afterwards"
 		default:
 			continue
 		}

@@ -91,7 +91,7 @@ func (r *Rotation) warnOfFormerRecipients() {
 	}
 	if former := exposure.Former; len(former) > 0 {
 		r.Report(engine.Warning, "certificates", "",
-			fmt.Sprintf("%s still has access: the new CA was created before that removal; replace the CA once more: muster certs rotate-ca",
+			fmt.Sprintf("%s still has access: the new CA was created before that removal; rotate the CA once more: muster certs rotate-ca",
 				strings.Join(former, ", ")))
 	}
 }

@@ -52,7 +52,7 @@ func OnHosts(cluster *inventory.Cluster, place archive.Place) bool {
 // of an inventory names, it gets the same keys and certificates as the hosts. backup may be nil.
 func Here(ctx context.Context, programs install.Source, backup *inventory.Backup, place archive.Place, do func(archive.Reader) error) error {
 	if missing := backup.MissingKeys(); missing != nil && place.Credentials == backup.Credentials && !path.IsAbs(place.URL) {
-		return hint.Add(fmt.Errorf("reading %s needs the keys of the bucket: %s", place.URL, missing.Text),
+		return hint.Add(fmt.Errorf("reading %s needs the S3 credentials: %s", place.URL, missing.Text),
 			"get the keys that backup.credentials names")
 	}
 	dir, remove, err := scratch.Dir("", "muster-archive-")

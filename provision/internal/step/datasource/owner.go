@@ -18,7 +18,7 @@ func CheckOwner(s *Run, spans []archive.Span, more string) error {
 	own := report.Writer{Name: s.Cluster.Name, Token: s.Cluster.Token}
 	for _, span := range spans {
 		if name := own.Owner(report.Writer{Name: span.ClusterName, Token: span.Token}); name != "" && name != own.Name {
-			cause := fmt.Errorf("%s has the backup of cluster %s (history %s), so cluster %s must not write there",
+			cause := fmt.Errorf("%s has the backup of cluster %s (timeline %s), so cluster %s must not write there",
 				s.Cluster.Backup.To, name, span.Name(), own.Name)
 			return engine.Local(hint.Add(cause, "no host was changed; give this cluster a backup.to of its own"+more))
 		}

@@ -50,7 +50,7 @@ func (p Plane) unsavedKeys(
 		missing = saved.Plan(live, err == nil && len(live) >= len(c.APIServers()) && (len(c.APIServers()) > 0 || len(live) >= len(c.Hosts)))
 	}
 	if err != nil {
-		p.Run.Report(engine.Warning, step, "", withHint("it is not known whether all keys of Kubernetes are saved", err))
+		p.Run.Report(engine.Warning, step, "", withHint("it is not known whether all control-plane keys are saved", err))
 	}
 	return saved, live, missing
 }
@@ -64,7 +64,7 @@ func (p Plane) PlanKeys(ctx context.Context) (changes []plan.Change) {
 	}
 	saved, live, missing := p.unsavedKeys(ctx, "plan", kubekeys.LoadFingerprints)
 	for _, v := range missing {
-		details := []string{"a new version of the keys of Kubernetes, from " + v.Machine + ": " + strings.Join(v.Changed, ", ")}
+		details := []string{"a new version of the control-plane keys, from " + v.Machine + ": " + strings.Join(v.Changed, ", ")}
 		for _, ca := range v.Files.Keyless() {
 			details = append(details, "the key of "+ca+" is on no control-plane node, so keep it yourself")
 		}
@@ -82,7 +82,7 @@ func (p Plane) PlanKeys(ctx context.Context) (changes []plan.Change) {
 
 // ErrKeysLocked is wrapped by SaveKeys without the passphrase.
 // That must not keep a cluster from being repaired, so a run fails only at its end.
-var ErrKeysLocked = errors.New("the keys of Kubernetes were not saved, because they are encrypted like the CA key")
+var ErrKeysLocked = errors.New("the control-plane keys were not saved, because they are encrypted like the CA key")
 
 // SaveKeys makes the changes of PlanKeys.
 func (p Plane) SaveKeys(ctx context.Context, changes []plan.Change) error {
@@ -98,7 +98,8 @@ func (p Plane) SaveKeys(ctx context.Context, changes []plan.Change) error {
 		if err := saved.Save(ctx, p.Owner.PKI, v); err != nil {
 			return engine.Local(err)
 		}
-		p.Run.Changed(KeysStep, fmt.Sprintf("saved the keys of Kubernetes from %s in %s; copy or commit the certificate directory", v.Machine, filepath.Join(c.PKI.Dir, kubekeys.Folder(c))))
+		p.Run.Changed(KeysStep, fmt.Sprintf("saved the control-plane keys from %s in %s; copy or commit the certificate directory",
+			v.Machine, filepath.Join(c.PKI.Dir, kubekeys.Folder(c))))
 	}
 	return ctx.Err()
 }

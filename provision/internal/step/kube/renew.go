@@ -144,7 +144,8 @@ func (p Plane) renewFiles(ctx context.Context, h *engine.Host, selected Selectio
 	for _, c := range due {
 		names = append(names, c.Name)
 	}
-	command := remote.Command{Label: "renew the certificates of kubeadm", Script: renewScript, Args: append([]string{before.directory}, names...)}
+	command := remote.Command{Label: "renew the certificates of kubeadm", Script: renewScript}
+	command.Args = append([]string{before.directory}, names...)
 	var after kubeadmNode
 	err = h.Change(ctx, "renewed kubeadm's certificates: "+strings.Join(names, ", "), func(ctx context.Context) (err error) {
 		if _, err = h.Remote.Run(ctx, command); err == nil {

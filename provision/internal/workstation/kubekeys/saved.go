@@ -21,7 +21,7 @@ import (
 const format = 1
 
 // ErrNone is returned by Files if no version is saved.
-var ErrNone = errors.New("no keys of Kubernetes")
+var ErrNone = errors.New("no control-plane keys")
 
 type stored struct {
 	Format int `json:"format"`
@@ -162,7 +162,7 @@ func (s *Saved) Plan(live []Live, allRead bool) (missing []Version) {
 // Save writes a version of Plan. It needs the result of Load.
 func (s *Saved) Save(ctx context.Context, store *pki.Store, v Version) error {
 	if s.fingerprinted {
-		return errors.New("save the keys of Kubernetes: only their fingerprints were loaded")
+		return errors.New("save the control-plane keys: only their fingerprints were loaded")
 	}
 	content, err := json.Marshal(stored{format, v.Files})
 	if err != nil {

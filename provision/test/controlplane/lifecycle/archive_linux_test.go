@@ -30,7 +30,7 @@ func (c *cluster) restoreFromTheArchive() {
 	c.t.Cleanup(c.explainFailure) // before the new node is removed
 	c.Must("tar -xzf archive.tar.gz; sed -i s/" + lost.Address + "/" + c.nodes[1].Address + "/ muster.yaml; muster trust --yes")
 	if out := c.Must("muster status 2>&1 || true"); strings.Contains(out, "run muster apply") {
-		c.t.Errorf("without the keys of the bucket, status advises an empty cluster:\n%s", out)
+		c.t.Errorf("without the S3 credentials, status advises an empty cluster:\n%s", out)
 	}
 	c.Must(`(umask 077; printf %s "$1" >keys)`, bucketKeys)
 	c.contains(c.Must("muster status 2>&1 || true"), "run muster restore")

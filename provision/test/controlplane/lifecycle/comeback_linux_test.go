@@ -40,7 +40,7 @@ func (c *cluster) comeBack() {
 
 	// The change ends without the old key, which the backup still needs.
 	first.Write(encryptionFile, fmt.Sprintf(encryption, newKey))
-	c.contains(c.Must("muster apply --yes 2>&1"), "saved the keys of Kubernetes")
+	c.contains(c.Must("muster apply --yes 2>&1"), "saved the control-plane keys")
 	if out := c.Must("muster backup verify last.db 2>&1; muster status || true"); strings.Contains(out, "encryption") {
 		c.t.Errorf("all keys are saved, but:\n%s", out)
 	}
@@ -81,5 +81,5 @@ func (c *cluster) createEncrypted() {
 	c.Write("muster.yaml", fmt.Sprintf("cluster: kubernetes\n%spki: {recipients: [%q]}\n", text, strings.TrimSpace(c.Must("cat ~/.ssh/id_ed25519.pub"))))
 	c.Write("kubeadm.yaml", c.kubeadmConfig(encrypting))
 	c.nodes[0].Write(encryptionFile, fmt.Sprintf(encryption, oldKey))
-	c.contains(c.follow(guide, "Create the control plane"), "saved the keys of Kubernetes")
+	c.contains(c.follow(guide, "Create the control plane"), "saved the control-plane keys")
 }

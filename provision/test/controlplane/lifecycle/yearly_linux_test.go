@@ -131,7 +131,8 @@ kill -KILL -- -$!; cat killed`, c.version("new"))
 	c.hasPatches(c.nodes...)
 	c.settled(c.nodes...)
 	c.Must(`muster status -o json >status || true; jq .operations status >&2
-jq -e '.operations[:2] | map([.command, .result, .reason]) == [["kubeadm upgrade", "ok", "OPS-7"], ["kubeadm upgrade", "unfinished", "OPS-7"]]' status
+jq -e '.operations[:2] | map([.command, .result, .reason]) ==
+  [["kubeadm upgrade", "ok", "OPS-7"], ["kubeadm upgrade", "unfinished", "OPS-7"]]' status
 ! grep version-skew status`)
 	return first[1:]
 }

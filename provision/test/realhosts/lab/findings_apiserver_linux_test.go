@@ -125,7 +125,7 @@ func (s *scene) serveUntil(left time.Duration) {
 
 // awaitKubernetes waits until the workstation remembers it.
 func (s *scene) awaitKubernetes() {
-	eventually(s.t, patience, "Kubernetes in the ledger", func() error {
+	eventually(s.t, patience, "Kubernetes in the state file", func() error {
 		_, err := s.workstation.Run(`muster status || true; grep '"uid"' lab-backups/ledger.json`)
 		return err
 	})

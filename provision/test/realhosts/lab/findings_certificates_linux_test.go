@@ -114,7 +114,7 @@ func certificateRows() []row {
 			s.run("muster apply")
 			s.edit("pki: .*", fmt.Sprintf("pki: {dir: pki, recipients: [%q]}", keys[0]))
 		},
-		says: "then replace the CA",
+		says: "then rotate the CA",
 		fix: func(s *scene, f provision.Finding) {
 			s.follow(f)
 			s.follow(s.expectFirst("status", f.Code))

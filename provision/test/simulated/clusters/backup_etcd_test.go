@@ -146,7 +146,7 @@ func TestChangeOfTheServerKeepsTheBackupLocation(t *testing.T) {
 		periodic = append(periodic, state.Periodic)
 	}
 	if !slices.Equal(periodic, []bool{true, false, true}) {
-		t.Errorf("the histories are %+v", spans)
+		t.Errorf("the timelines are %+v", spans)
 	}
 }
 

@@ -164,7 +164,7 @@ func TestKeysOfKubernetesAreSaved(t *testing.T) {
 	a.write("root/encryption.yaml", "resources: "+encryptionSecret)
 	a.statusSays("cannot be read")
 	a.mustApply()
-	if warnings := fmt.Sprint(a.events.texts(engine.Warning)); !strings.Contains(warnings, "not known whether all keys") || strings.Contains(warnings, encryptionSecret[:7]) {
+	if warnings := fmt.Sprint(a.events.texts(engine.Warning)); !strings.Contains(warnings, "whether all control-plane keys") || strings.Contains(warnings, encryptionSecret[:7]) {
 		t.Errorf("the warnings are %s", warnings)
 	}
 
@@ -254,12 +254,12 @@ func TestKeysOfKubernetesAreEncryptedLikeTheCAKey(t *testing.T) {
 	identity, _ := age.GenerateX25519Identity()
 	a.must(provision.Certificates(a.cluster, a.opts).EncryptKey(a.context(), []string{identity.Recipient().String()}, nil))
 	if a.inPlaintext(key) {
-		t.Error("encrypt-key has left the keys of Kubernetes in plaintext")
+		t.Error("encrypt-key has left the control-plane keys in plaintext")
 	}
 	a.mustBeDone() // without the identity
 
 	a.must(os.WriteFile(files[0], plain, 0o600)) // as 0.11.0 has left it
-	a.statusSays("the saved keys of Kubernetes are not")
+	a.statusSays("the saved control-plane keys are not")
 	if changes := a.mustApply().Changes; changes != 1 || a.inPlaintext(key) {
 		t.Errorf("apply has not encrypted them: %q", a.events.texts(engine.Changed))
 	}

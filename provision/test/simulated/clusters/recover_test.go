@@ -79,7 +79,7 @@ func TestRecoverFromTheLastMember(t *testing.T) {
 	report := l.mustRecover(provision.RecoverOptions{})
 	known, err := workstation.ReadLedger(l.cluster)
 	if len(found.LeftBehind) != 2 || len(found.Gone) != 2 || !reflect.DeepEqual(report.Moves, found.Moves) || !slices.Equal(known.LeftBehind, found.LeftBehind) {
-		t.Errorf("before %+v, afterwards %+v, in the ledger %+v (%v)", found.Moves, report.Moves, known, err)
+		t.Errorf("before %+v, afterwards %+v, in the state file %+v (%v)", found.Moves, report.Moves, known, err)
 	}
 	for i := range l.hosts {
 		if got := l.keys(i); fmt.Sprint(got) != fmt.Sprint(want) {

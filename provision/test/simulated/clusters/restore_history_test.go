@@ -333,7 +333,7 @@ func TestRecoverChoosesBetweenHistories(t *testing.T) {
 	}
 	on(stop, 1)
 	l.awaitNoLeader(0)
-	if _, err := l.recover(provision.RecoverOptions{}); err == nil || !strings.Contains(err.Error(), "have different histories") {
+	if _, err := l.recover(provision.RecoverOptions{}); err == nil || !strings.Contains(err.Error(), "have different timelines") {
 		t.Fatalf("without a choice: %v", err)
 	}
 	on(start, 1)
@@ -341,6 +341,6 @@ func TestRecoverChoosesBetweenHistories(t *testing.T) {
 	report := l.mustRecover(provision.RecoverOptions{From: "controller-2"})
 	l.mustHaveKeys("k1")
 	if other, err := snapshot.Check(l.context(), report.Before); err != nil || other.Keys != 2 {
-		t.Errorf("the other history: %+v, %v", other, err)
+		t.Errorf("the other timeline: %+v, %v", other, err)
 	}
 }

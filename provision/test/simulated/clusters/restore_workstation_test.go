@@ -65,10 +65,10 @@ func TestNewWorkstationLearnsTheFormerMachines(t *testing.T) {
 	}
 	known, err := workstation.ReadLedger(l.cluster)
 	if err != nil || len(known.Replaced) != 1 || !slices.Contains(known.ClientURLs(), former) {
-		t.Errorf("the ledger is %+v, %v", known, err)
+		t.Errorf("the state file is %+v, %v", known, err)
 	}
 	if spans := l.awaitArchived(l.put(0, "k2", "v"), 2); spans[0].Replaced.IsZero() {
-		t.Error("the backup has two histories that compete")
+		t.Error("the backup has two timelines that compete")
 	}
 }
 

@@ -58,7 +58,7 @@ func TestWhatCannotBeReadIsNotDead(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, 3)
 	l.mustApply()
-	l.mustJudge("yes", "test serves with 3 of 3 members; 1 may fail", "ok", "ok", "ok")
+	l.mustJudge("yes", "test is healthy: 3 of 3 members are up; tolerates 1 failure", "ok", "ok", "ok")
 	before := l.processes()
 
 	l.injectAll(simulated.Faults{ChangedHostKey: true})
@@ -101,7 +101,7 @@ func TestWorkGoesOnWhileAHostIsAway(t *testing.T) {
 	_, err := l.apply()
 	l.mustLeaveOut(err, "controller-0")
 	l.put(1, "k", "v")
-	if v := l.status().Verdict; !strings.Contains(v.Text, "2 of 3 members; one more failure stops it") {
+	if v := l.status().Verdict; !strings.Contains(v.Text, "2 of 3 members are up; tolerates no failure") {
 		t.Errorf("verdict: %+v", v)
 	}
 	if all := l.status().Operations; len(all) == 0 || all[0].Result != "incomplete" {

@@ -17,7 +17,7 @@ var (
 		`(?:(?i:since the snapshot|since then) (?:WILL BE|ARE) LOST|lost: +(?:all writes|\d+ revisions?) since the snapshot)`)
 	lossOfAbsent = regexp.MustCompile(`ONLY THE LOST MEMBERS HAD ARE LOST|lost: +the writes that only the lost members had`)
 	lossBesides  = regexp.MustCompile(`(?:THE COPY ON|lost: +the writes that the copy on) (\S+) (?:LACKS ARE LOST|lacks)`)
-	lossOfHost   = regexp.MustCompile(`(controller-\d).*(?:ITS WRITES ARE LOST|has writes that this source lacks|which has another history)`)
+	lossOfHost   = regexp.MustCompile(`(controller-\d).*(?:ITS WRITES ARE LOST|has writes that this source lacks|which has another timeline)`)
 	survivorLine = regexp.MustCompile(`(?m)^(controller-\d): term `)
 )
 
@@ -83,7 +83,7 @@ func TestAnnouncedIn(t *testing.T) {
 		"the snapshot ends at revision 12\n3 revisions since the snapshot WILL BE LOST": "{3-5}",
 		"WRITES THAT THE COPY ON controller-0 LACKS ARE LOST":                           "{2-5}",
 		"controller-1: term 2\nWRITES THAT ONLY THE LOST MEMBERS HAD ARE LOST":          "{3-5}",
-		"controller-1: term 2 (another history: ITS WRITES ARE LOST)":                   "{0-2}",
+		"controller-1: term 2 (another timeline: ITS WRITES ARE LOST)":                  "{0-2}",
 
 		"Restore all of a to revision 12\n  lost:   only what clients write from now on": "{}",
 		"Restore all of a to revision 12\n  lost:   3 revisions since the snapshot":      "{3-5}",
@@ -92,7 +92,7 @@ func TestAnnouncedIn(t *testing.T) {
 		"  lost:   all present data: the snapshot is from another cluster":               "{0-5}",
 		"  lost:   the writes that the copy on controller-0 lacks":                       "{2-5}",
 		"controller-1: term 2\n  lost:   the writes that only the lost members had":      "{3-5}",
-		"  lost:   the writes on controller-1, which has another history":                "{0-2}",
+		"  lost:   the writes on controller-1, which has another timeline":               "{0-2}",
 	} {
 		if got := m.announcedIn(text, func(name string) set { return hosts[name] }); got.String() != want {
 			t.Errorf("%q announces %v, want %s", text, got, want)

@@ -126,7 +126,7 @@ func (o *historyOptions) run(ctx context.Context, key string) error {
 }
 
 func printChanges(w io.Writer, span archive.KeyChanges) {
-	fmt.Fprintf(w, "history %s, from %s until %s:\n", archive.ShortID(span.History), view.Zoned(span.From), view.RoundedUp(span.To))
+	fmt.Fprintf(w, "timeline %s, from %s until %s:\n", archive.ShortID(span.History), view.Zoned(span.From), view.RoundedUp(span.To))
 	if len(span.Changes) == 0 {
 		fmt.Fprintln(w, "  the key does not exist")
 	}

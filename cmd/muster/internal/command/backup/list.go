@@ -100,7 +100,7 @@ func (o *listOptions) runOne(ctx context.Context, worker *fleet.Worker, cluster 
 	}
 	list.Unread = strings.Join(unread, "; ")
 	if r := all.Remains; r != nil {
-		fmt.Fprintf(worker.IO.Err, "warning: history %s in %s, last written on %s, has no snapshot, so it cannot be restored\n",
+		fmt.Fprintf(worker.IO.Err, "warning: timeline %s in %s, last written on %s, has no snapshot, so it cannot be restored\n",
 			r.Name(), place.URL, view.Zoned(r.To))
 	} else if place.URL != "" && len(all.Spans) == 0 && failure == nil { // a mistyped or unmounted directory is empty, too
 		fmt.Fprintf(worker.IO.Err, "warning: no backup was found in %s; check its name, and that it is mounted if it is a directory\n", place.URL)

@@ -28,9 +28,9 @@ func (o *restoreOptions) chooseHistory(ctx context.Context, cluster *inventory.C
 		for _, s := range states {
 			choices = append(choices, fmt.Sprintf("--history %s (%s)", s.History, keysOf(s)))
 		}
-		return 0, usage.Error(fmt.Errorf("the backup has %d histories that could be meant", len(states)), "pass "+strings.Join(choices, " or "))
+		return 0, usage.Error(fmt.Errorf("the backup has %d timelines that could be meant", len(states)), "pass "+strings.Join(choices, " or "))
 	}
-	text, err := o.prompt.ReadLine(ctx, "Type the number or the ID of the history to restore: ")
+	text, err := o.prompt.ReadLine(ctx, "Type the number or the ID of the timeline to restore: ")
 	if err != nil {
 		return 0, err
 	}
@@ -41,14 +41,14 @@ func (o *restoreOptions) chooseHistory(ctx context.Context, cluster *inventory.C
 		}
 	}
 	if len(meant) != 1 {
-		return 0, errors.New("no history was chosen; nothing was changed")
+		return 0, errors.New("no timeline was chosen; nothing was changed")
 	}
 	return meant[0], nil
 }
 
 func historiesText(cluster *inventory.Cluster, states []provision.ArchivedState) string {
 	var b strings.Builder
-	b.WriteString("the backup has several histories, and none of them is known to replace the others:\n")
+	b.WriteString("the backup has several timelines, and none of them is known to replace the others:\n")
 	for i, s := range states {
 		last := archive.Span{Cluster: s.Cluster, History: s.History}
 		if len(s.Spans) > 0 {

@@ -47,7 +47,7 @@ func (p *partFlags) addTo(f *pflag.FlagSet) {
 	f.BoolVarP(&p.yes, "yes", "y", false, "skip the confirmation of a partial restore, or of a repeated drill")
 	f.StringVar(&p.EtcdPrefix, "etcd-prefix", "", "partial restore: "+cli.EtcdPrefixUsage)
 	f.BoolVar(&p.Dependents, "dependents", false, "partial restore: also restore the objects that the selected ones own")
-	f.StringVar(&p.Unverified, "unverified", partial.Refuse, "partial restore: refuse, skip or write the keys that may harm the cluster")
+	f.StringVar(&p.Unverified, "unverified", partial.Refuse, "partial restore: refuse, skip or write the keys that may damage the cluster")
 	f.StringVar(&p.undo, "undo", "", "undo the partial restore that has printed this file")
 }
 

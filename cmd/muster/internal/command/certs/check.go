@@ -109,7 +109,7 @@ func printBriefCertificates(w io.Writer, check *provision.CertificateCheck) {
 	problems := certificateProblems(check)
 	all := textfmt.Count(len(certificates.Grouped(check.Certificates)), "certificate")
 	if len(problems) == 0 {
-		fmt.Fprintf(w, "%s: all %s are in order\n", check.Cluster, all)
+		fmt.Fprintf(w, "%s: all %s are valid\n", check.Cluster, all)
 	} else {
 		fmt.Fprintf(w, "%s: %s in %s\n", check.Cluster, textfmt.Count(len(problems), "problem"), all)
 	}

@@ -71,7 +71,7 @@ func (o *recoverOptions) run(ctx context.Context) error {
 			}
 			switch {
 			case lostKey:
-				fmt.Fprintln(w, "next: restore ca.key from a copy; if there is none, replace the CA with muster certs rotate-ca, without downtime")
+				fmt.Fprintln(w, "next: restore ca.key from a copy; if there is none, rotate the CA with muster certs rotate-ca, without downtime")
 			case len(recovery.Missing) > 0:
 				fmt.Fprintln(w, "next: run muster apply to create the missing files")
 			}

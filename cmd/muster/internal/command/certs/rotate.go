@@ -51,7 +51,7 @@ func newRotateCommand(factory *cli.Factory) *cobra.Command {
 	o := &rotateOptions{io: factory.IO, prompt: factory.Prompt, errors: factory.Errors, inventory: factory.Inventory, runner: factory.Runner}
 	cmd := &cobra.Command{
 		Use:     "rotate-ca",
-		Short:   "replace the CA without downtime",
+		Short:   "rotate the CA without downtime",
 		Example: "  muster certs rotate-ca",
 		Long: `rotate-ca replaces the CA in three phases, while the cluster keeps serving:
 

@@ -204,7 +204,7 @@ func printAside(w io.Writer, all []provision.Aside) {
 	if len(all) == 0 {
 		return
 	}
-	fmt.Fprintln(w, "data that was moved aside; delete it when you no longer need it:")
+	fmt.Fprintln(w, "old data that was renamed; delete it when you no longer need it:")
 	for _, aside := range all {
 		fmt.Fprintf(w, "  %9s  %s\n", humanize.IBytes(uint64(max(0, aside.Bytes))), aside.Delete)
 	}

@@ -45,7 +45,7 @@ func newKubeadmInitCommand(factory *cli.Factory) *cobra.Command {
 etcd for this cluster. Set controlPlaneEndpoint in it if further nodes will join.
 The inventory of a stacked cluster must list only the first node.
 
-If apply has saved the keys of Kubernetes (kubernetes.saveKeys), the script puts them
+If apply has saved the control-plane keys (kubernetes.saveKeys), the script puts them
 on the node before kubeadm runs. The script itself contains no saved key.`)
 	cmd.Flags().BoolVar(&restore, "restore", false, "print a script that restores the data first, and passes its arguments to muster restore")
 	return cmd

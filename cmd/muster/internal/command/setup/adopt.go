@@ -202,7 +202,7 @@ func (o *adoptOptions) inspectEtcd(ctx context.Context, args []string) error {
 	}
 	if _, err := os.Lstat(file); err == nil && file != inventories.StandardInput && !o.flags.rehearse {
 		return usage.Error(fmt.Errorf("%s already exists", file),
-			"omit the hosts to take over the cluster in this inventory, or choose another file with --file")
+			"omit the hosts to adopt the cluster in this inventory, or choose another file with --file")
 	}
 	name := "prod"
 	if len(o.inventory.Selected) > 0 {
@@ -356,7 +356,7 @@ func (o *adoptOptions) adopt(ctx context.Context) error {
 					o.prompt.Worked(report.Elapsed), pauseText(report.Pause))
 				return
 			}
-			fmt.Fprintf(w, "cluster %s is taken over and verified: %s in %v%s\n\n", cluster.Name, textfmt.Count(report.Changes, "change"),
+			fmt.Fprintf(w, "cluster %s is adopted and verified: %s in %v%s\n\n", cluster.Name, textfmt.Count(report.Changes, "change"),
 				o.prompt.Worked(report.Elapsed), pauseText(report.Pause))
 			view.PrintMembers(w, report.Status)
 			fmt.Fprintf(w, "\nFrom now on only muster renews the certificates of etcd. kubeadm upgrade and kubeadm certs renew do not.\n"+

@@ -61,7 +61,7 @@ exit codes: 0 nothing to do, 2 changes to make, 1 the plan failed or leaves out 
 	f.StringVar(&o.flags.BinaryDir, "binary-dir", "", "compare with musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
 	f.IntVar(&o.flags.Concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to read in parallel")
 	f.BoolVar(&o.flags.NewCluster, "new-cluster", false, newClusterUsage)
-	o.flags.AddOutage(f, "a change of the server, which plan refuses otherwise")
+	o.flags.AddOutage(f, "a migration to another server, which plan refuses otherwise")
 	o.flags.AddLose(f, operation.NothingMore)
 	f.BoolVar(&o.flags.Downgrade, "allow-downgrade", false, cli.DowngradeUsage)
 	return cmd

@@ -33,7 +33,7 @@ func (k *keptData) text() string {
 	var b strings.Builder
 	for i, kept := range k.all {
 		if i == 0 {
-			b.WriteString("these copies of the data STAY; delete them before a host is given away:\n")
+			b.WriteString("these copies of the data STAY; delete them before you decommission a host:\n")
 		}
 		fmt.Fprintf(&b, "  %s: %s (%s)\n", kept.Host, kept.Path, kept.What)
 		if kept.Delete != "" {

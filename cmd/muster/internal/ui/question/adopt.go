@@ -34,7 +34,7 @@ func Adopt(c *inventory.Cluster, t provision.Takeover, dropsV2 bool) Form {
 	case t.Returns:
 		f.Title, f.Undo = fmt.Sprintf("Return %s to its old members", c.Name), "muster adopt"
 	case t.InPlace:
-		f.Title, f.Pause = fmt.Sprintf("Take over %s, which keeps running etcd (%s)", c.Name, t.Unit), restartPause(len(c.Hosts))
+		f.Title, f.Pause = fmt.Sprintf("Adopt %s, which keeps running etcd (%s)", c.Name, t.Unit), restartPause(len(c.Hosts))
 		if slices.ContainsFunc(t.Hosts, func(h provision.TakeoverHost) bool { return h.Installer != string(provision.InstallerKubeadm) }) {
 			f.Undo = "none once the adoption has ended"
 		}

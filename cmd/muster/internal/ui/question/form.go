@@ -74,7 +74,7 @@ func tolerance(voters, working int) string {
 	}
 	switch n := spare(voters, working); {
 	case n > 0:
-		return fmt.Sprintf("%s; %d may fail", text, n)
+		return text + "; tolerates " + count(n, "failure")
 	case n < 0:
 		return text + ": TOO FEW FOR A QUORUM"
 	case voters == 1:

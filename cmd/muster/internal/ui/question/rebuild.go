@@ -28,7 +28,7 @@ func Restore(c *inventory.Cluster, l provision.Loss, age string, margin int64) F
 		if extent := l.Extent(); extent != "" {
 			f.Lost[0] = fmt.Sprintf("%s (%s -> %d)", extent, count(int(now.Keys), "key"), l.Snapshot.Keys)
 		}
-		f.Undo = "muster saves the present state, and prints the way back"
+		f.Undo = "muster saves the present state, and prints the rollback"
 		f.Details = fmt.Sprintf("cluster %s (%s) is at revision %d\n", c.Name, now.ClusterID, now.Revision)
 		if l.PauseSeconds > 0 {
 			f.Pause = fmt.Sprintf("about %.0f s", l.PauseSeconds) + untilControlPlane(c)
@@ -53,7 +53,7 @@ func Restore(c *inventory.Cluster, l provision.Loss, age string, margin int64) F
 		}
 	}
 	for _, at := range l.Aside {
-		f.Details += fmt.Sprintf("%s: %s will be moved aside\n", at.Host, at.Dir)
+		f.Details += fmt.Sprintf("%s: %s will be renamed and kept\n", at.Host, at.Dir)
 	}
 	return f
 }
@@ -77,7 +77,7 @@ func Recover(c *inventory.Cluster, found provision.RecoveryChoice) Form {
 	for _, one := range found.Copies {
 		f.Details += copyText(one)
 		if one.Differs || one.Cluster != source.Cluster {
-			f.Lost = append(f.Lost, "the writes on "+one.Host+", which has another history")
+			f.Lost = append(f.Lost, "the writes on "+one.Host+", which has another timeline")
 		}
 	}
 	for _, name := range found.Without {
