@@ -169,6 +169,9 @@ test-lab: build $(ROOTFS)/lab
 test-manual: build $(ROOTFS)/lab ## run the examples of the manual (a part of make test)
 	$(LAB_TEST) -timeout 15m -run TestManual $(TESTFLAGS)
 
+picture: build $(ROOTFS)/lab ## draw the terminal of the README from a run on lab hosts
+	$(LAB_TEST) -run TestPicture -lab.picture $(abspath docs/pictures/terminal.svg)
+
 COMMIT ?= HEAD
 test-readme: $(ROOTFS)/minimal
 	CHECK_ONLY='$(CHECK_ONLY)' .ci/readme $< $(COMMIT)

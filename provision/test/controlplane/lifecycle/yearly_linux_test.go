@@ -90,10 +90,11 @@ func (c *cluster) renewWhenDue() {
 		n.Must("cat aged.crt >" + kubeadmPKI + "apiserver.crt")
 	}
 	first := c.nodes[0]
+	first.Must("mv /usr/local/bin/kubeadm wrapper")
 	first.Write("/usr/local/bin/kubeadm", "#!/bin/sh\n: >"+kubeadmPKI+"apiserver.key\necho no space left on device\nexit 1\n")
 	first.Must("chmod +x /usr/local/bin/kubeadm; sha256sum " + kubeadmPKI + "apiserver.* >sums")
 	c.contains(c.fails("muster certs renew"), "no space left on device")
-	first.Must("rm /usr/local/bin/kubeadm; sha256sum " + kubeadmPKI + "apiserver.* | cmp - sums")
+	first.Must("mv wrapper /usr/local/bin/kubeadm; sha256sum " + kubeadmPKI + "apiserver.* | cmp - sums")
 	c.nodes[2].Must("! cmp aged.crt " + kubeadmPKI + "apiserver.crt")
 
 	c.changes(controlPlaneProcesses+"; sha256sum /etc/kubernetes/{admin,scheduler}.conf "+kubeadmPKI+"apiserver*t.crt | grep -v etcd", func() {
@@ -115,7 +116,7 @@ func (c *cluster) cancelUpgrade() []string {
 	}
 	killed := c.Must(`muster kubeadm upgrade "$1" --yes --reason OPS-7 >upgrade.sh
 setsid sh upgrade.sh >killed 2>&1 &
-timeout 300 sh -c 'until grep -q "Moving new manifest" killed; do sleep 1; done' || { cat killed >&2; false; }
+until grep -q "Moving new manifest" killed; do kill -0 $! || { cat killed >&2; false; }; sleep 1; done
 kill -KILL -- -$!; cat killed`, c.version("new"))
 	c.nodes[0].Must("systemctl is-active muster-kubeadm")
 	c.contains(c.Must("muster status 2>&1 || true"), "the versions of the control plane differ", "muster kubeadm upgrade "+c.version("new"))
