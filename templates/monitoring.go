@@ -3,6 +3,7 @@ package templates
 import (
 	_ "embed" // of the alert rules
 	"fmt"
+	"path"
 	"regexp"
 	"slices"
 	"strconv"
@@ -38,6 +39,21 @@ type MonitoredCluster struct {
 // Jobs returns what a user adds to the configuration of a Prometheus. It stays the same when members and certificates change.
 func (m Monitoring) Jobs() ([]byte, error) {
 	return render("prometheus-jobs.yml.tmpl", template.FuncMap{"quote": strconv.Quote, "literal": regexp.QuoteMeta}, m)
+}
+
+// Manifests returns the objects for the Prometheus Operator: a ScrapeConfig for each cluster, the rules as a PrometheusRule,
+// and the dashboard as a ConfigMap. A cluster with a Cert needs the Secret muster-NAME, which contains its three files.
+func (m Monitoring) Manifests(rules, dashboard []byte) ([]byte, error) {
+	funcs := template.FuncMap{"quote": strconv.Quote, "base": path.Base, "indent": indentLines}
+	return render("prometheus-operator.yml.tmpl", funcs, struct {
+		Clusters         []MonitoredCluster
+		Rules, Dashboard string
+	}{m.Clusters, string(rules), string(dashboard)})
+}
+
+func indentLines(columns int, text string) string {
+	margin := strings.Repeat(" ", columns)
+	return margin + strings.ReplaceAll(strings.TrimSuffix(text, "\n"), "\n", "\n"+margin)
 }
 
 // AlertRules are the alert rules for musterd, with the default times of backups and certificates. See Monitoring.Alerts.

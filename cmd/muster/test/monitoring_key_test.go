@@ -72,9 +72,10 @@ func TestPrometheusGetsNoKeyOfAnEtcd(t *testing.T) {
 		t.Errorf("Prometheus gets %q", keys)
 	}
 	for name, want := range map[string][]string{
-		"muster-targets.json":   {"192.0.2.10:2381", "db.example.com:2381"},
-		"add-to-prometheus.yml": {"\"muster-prod\"\n    file_sd_configs"},
-		"alerts.yml":            {"MusterCertificateExpires"},
+		"muster-targets.json":     {"192.0.2.10:2381", "db.example.com:2381"},
+		"add-to-prometheus.yml":   {"\"muster-prod\"\n    file_sd_configs"},
+		"prometheus-operator.yml": {"jobName: muster-prod\n  staticConfigs", "db.example.com:2381", "MusterCertificateExpires"},
+		"alerts.yml":              {"MusterCertificateExpires"},
 	} {
 		text, err := os.ReadFile(filepath.Join(dir, name))
 		if err != nil {

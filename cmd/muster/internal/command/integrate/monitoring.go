@@ -58,16 +58,21 @@ func NewMonitoringCommand(factory *cli.Factory) *cobra.Command {
 		Example: "  muster monitoring ./monitoring",
 		Long: `monitoring writes these files to DIR:
 
-    add-to-prometheus.yml   what you add to the configuration of your server, once
-    muster-targets.json     the members of the clusters in the inventory
-    alerts.yml              alerts for quorum, leader, disks, quota, certificates, backups
-    CLUSTER/                the CA certificate, and a client certificate for Prometheus
-    dashboard.json          a dashboard for Grafana
+    add-to-prometheus.yml    what you add to the configuration of your server, once
+    muster-targets.json      the members of the clusters in the inventory
+    alerts.yml               alerts for quorum, leader, disks, quota, certificates, backups
+    CLUSTER/                 the CA certificate, and a client certificate for Prometheus
+    dashboard.json           a dashboard for Grafana
+    prometheus-operator.yml  the targets, alerts and dashboard as Kubernetes manifests
 
 Copy the directory to /etc/prometheus/muster on the Prometheus server, and
 import dashboard.json into Grafana. Run the command and copy the files again after you
 have changed the members or the times of backups, and when status or certs renew says
 that its certificate is due.
+
+With the Prometheus Operator, apply prometheus-operator.yml instead. It contains no key:
+create the Secret muster-CLUSTER from the files in CLUSTER/. docs/monitoring.md lists the
+commands, and the settings for kube-prometheus-stack.
 
 It replaces only files that are as muster has written them. It keeps those that you
 have changed. If another file of yours has one of these names, it writes nothing.
@@ -163,11 +168,12 @@ func (o *monitoringOptions) printMonitoring(dir string, clusters int, result mon
 	}
 	for _, name := range result.Dropped {
 		fmt.Fprintf(o.io.Err, "warning: these files no longer watch cluster %s\n"+
-			"hint: if it is gone, remove the job muster-%[1]s from Prometheus; otherwise select all clusters in one run\n", name)
+			"hint: if it is gone, remove the job or ScrapeConfig muster-%[1]s; otherwise select all clusters in one run\n", name)
 	}
 	fmt.Fprintln(o.io.Out, "next: copy the directory to /etc/prometheus/muster on the server, and reload Prometheus")
 	fmt.Fprintf(o.io.Out, "once: add the entries of %s to its configuration, and import %s into Grafana\n", monitoring.Jobs,
 		monitoring.Dashboard)
+	fmt.Fprintf(o.io.Out, "with the Prometheus Operator: apply %s instead, as docs/monitoring.md explains\n", monitoring.Manifests)
 }
 
 // monitoringArgs returns the arguments that write the same files from any directory. A warning about

@@ -21,6 +21,7 @@ const (
 	Targets   = "muster-targets.json"
 	Jobs      = "add-to-prometheus.yml"
 	Dashboard = "dashboard.json"
+	Manifests = "prometheus-operator.yml"
 )
 
 // Result says what the user may not expect.
@@ -46,7 +47,7 @@ func Check(dir string) error {
 // inspect returns the files that must be kept.
 func inspect(dir string) (map[string]bool, error) {
 	kept := map[string]bool{}
-	for _, name := range []string{Alerts, Targets, Jobs, Dashboard} {
+	for _, name := range []string{Alerts, Targets, Jobs, Dashboard, Manifests} {
 		path := filepath.Join(dir, name)
 		content, err := os.ReadFile(path)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -108,10 +109,11 @@ func render(watched templates.Monitoring, runbook string) (map[string][]byte, er
 	if runbook != "" {
 		rules = templates.LinkRunbook(rules, runbook)
 	}
+	manifests, manifestsErr := watched.Manifests(rules, dashboard)
 	files := map[string][]byte{
-		Alerts: stamped(rules), Targets: targets, Jobs: stamped(jobs), Dashboard: stamped(dashboard),
+		Alerts: stamped(rules), Targets: targets, Jobs: stamped(jobs), Dashboard: stamped(dashboard), Manifests: stamped(manifests),
 	}
-	return files, errors.Join(targetsErr, jobsErr, dashboardErr)
+	return files, errors.Join(targetsErr, jobsErr, dashboardErr, manifestsErr)
 }
 
 func dropped(dir string, watched templates.Monitoring) (names []string) {

@@ -59,6 +59,7 @@ func TestOnlyUnchangedFilesAreReplaced(t *testing.T) {
 func TestAFileOfTheUserStopsAllWrites(t *testing.T) {
 	for name, content := range map[string]string{
 		Alerts: "groups: [{name: own}]\n", Jobs: "scrape_configs: []\n", Dashboard: `{"uid": "own"}`, Targets: `[{"targets": ["a:9100"]}]`,
+		Manifests: "kind: Prometheus\n",
 	} {
 		dir := dirWith(t, name, content)
 		_, err := Write(dir, templates.Monitoring{Clusters: []templates.MonitoredCluster{cluster("a", "a:1")}}, "")
