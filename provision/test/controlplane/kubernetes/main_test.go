@@ -27,13 +27,10 @@ var without = map[string]*bool{
 
 // kubernetesVersion is the release that go.mod requires. Kubernetes' own release
 // process tells its programs which they are; kubeadm refuses to work as none.
-const kubernetesVersion = "v1.37.3"
-
-// etcdVersion is the etcd that this release of Kubernetes comes with.
-const etcdVersion = "3.7.0"
+const kubernetesVersion = "v1.38.0"
 
 const ldflags = "-s -w -X k8s.io/component-base/version.gitVersion=" + kubernetesVersion +
-	" -X k8s.io/component-base/version.gitMajor=1 -X k8s.io/component-base/version.gitMinor=37"
+	" -X k8s.io/component-base/version.gitMajor=1 -X k8s.io/component-base/version.gitMinor=38"
 
 // programs is where what is under test has been built.
 var programs string
@@ -47,18 +44,18 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// prepare builds all programs first, because the network of the machines has no route to the outside.
+// prepare builds and downloads everything first, because the network of the machines has no route to the outside.
 func prepare() (err error) {
 	if programs, err = filepath.Abs(*built); err != nil {
 		return err
 	}
 	switch {
 	case *without["stacked"]:
-		return buildPrograms()
+		return errors.Join(buildPrograms(), fetchOperatorCRDs())
 	case *rootfs == "":
 		return errors.New("the machines need -rootfs; run make test-kubernetes, or add -without-stacked")
 	case !realhost.Isolated():
-		if err := errors.Join(buildPrograms(), buildContainerd(), buildCRIO()); err != nil {
+		if err := errors.Join(buildPrograms(), buildContainerd(), buildCRIO(), fetchOperatorCRDs()); err != nil {
 			return err
 		}
 	}

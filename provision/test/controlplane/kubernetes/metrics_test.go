@@ -24,8 +24,13 @@ func (s *store) metrics(t *testing.T) string {
 	}
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: tls}, Timeout: time.Minute}
 	defer client.CloseIdleConnections()
+	return scrape(t, client, s.endpoints)
+}
+
+func scrape(t *testing.T, client *http.Client, endpoints []string) string {
+	t.Helper()
 	var all strings.Builder
-	for _, endpoint := range s.endpoints {
+	for _, endpoint := range endpoints {
 		response, err := client.Get(endpoint + "/metrics")
 		if err != nil {
 			t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/version"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/informers"
 )
@@ -31,13 +32,13 @@ func TestRestoreToEtcd(t *testing.T) {
 	if err := os.WriteFile(s.inventory, server, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s.muster("restore", saved, "--yes-lose-writes", "practice", "--binary-dir", programs)
+	s.muster("restore", saved, "--yes-lose-writes", "practice", "--yes-outage", "practice", "--binary-dir", programs)
 	got, err := s.client.Get(t.Context(), "/registry/kept")
 	if err != nil || got.Count != 1 || string(got.Kvs[0].Value) != "by musterd" {
 		t.Errorf("%v, %v", got, err)
 	}
 	status, err := s.client.Status(t.Context(), s.endpoints[0])
-	if err != nil || status.Version != etcdVersion {
+	if err != nil || status.Version != version.Version {
 		t.Errorf("the server is %v, %v", status, err)
 	}
 }
@@ -116,7 +117,7 @@ func TestRestoreUnderClients(t *testing.T) {
 }
 
 // awaitCompactionKey waits for the key that kube-apiserver writes at its first compaction.
-// kube-apiserver 1.37 panics if a restore removes that key, and nothing here would start it again.
+// kube-apiserver 1.38 panics if a restore removes that key, and nothing here would start it again.
 func (s *store) awaitCompactionKey() {
 	s.t.Helper()
 	eventually(s.t, time.Minute, "the first compaction", func() error {

@@ -2,7 +2,6 @@ package kubernetes
 
 import (
 	"context"
-	"encoding/json"
 	"flag"
 	"fmt"
 	"os"
@@ -126,17 +125,13 @@ func buildKwok(t *testing.T) (stages []string) {
 	if out, err := install.CombinedOutput(); err != nil {
 		t.Fatalf("build kwok: %v\n%s", err, out)
 	}
-	out, err := exec.Command("go", "mod", "download", "-json", "sigs.k8s.io/kwok@"+kwokVersion).Output()
+	dir, err := moduleDir("sigs.k8s.io/kwok@" + kwokVersion)
 	if err != nil {
-		t.Fatal(err)
-	}
-	var module struct{ Dir string }
-	if err := json.Unmarshal(out, &module); err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"node/fast/node-initialize", "node/heartbeat-with-lease/node-heartbeat-with-lease",
 		"pod/fast/pod-ready", "pod/fast/pod-complete", "pod/fast/pod-delete"} {
-		stages = append(stages, "--config="+filepath.Join(module.Dir, "kustomize", "stage", name+".yaml"))
+		stages = append(stages, "--config="+filepath.Join(dir, "kustomize", "stage", name+".yaml"))
 	}
 	return stages
 }

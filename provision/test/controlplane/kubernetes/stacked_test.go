@@ -44,6 +44,7 @@ func TestStacked(t *testing.T) {
 	m.startControllers()
 	t.Run("a process ends", func(t *testing.T) { m.processEnds(t) })
 	t.Run("a machine is away", func(t *testing.T) { m.machineAway(t) })
+	t.Run("a deleted namespace", func(t *testing.T) { m.restoresNamespace(t) })
 	t.Run("day two", func(t *testing.T) { m.dayTwo(t) })
 	t.Run("the kubelet collects images", func(t *testing.T) { m.collectsImages(t) })
 }

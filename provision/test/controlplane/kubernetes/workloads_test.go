@@ -31,7 +31,7 @@ func (m *machines) startControllers() {
 // nodes never become ready.
 const deployment = `apiVersion: apps/v1
 kind: Deployment
-metadata: {name: %[1]s, namespace: default}
+metadata: {name: %[1]s}
 spec:
   replicas: 3
   selector: {matchLabels: {app: %[1]s}}
