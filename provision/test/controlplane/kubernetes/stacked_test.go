@@ -36,7 +36,7 @@ func TestStacked(t *testing.T) {
 		t.Logf("%s (%.1fs)\n%s\n%s", b.Section, time.Since(began).Seconds(), b.Text, out)
 		said[b.Section] += out
 	}
-	m.checkPicture(said["What is in it"])
+	m.checkPicture(said["Inspect the cluster"])
 	m.checkHint(said["etcd"])
 	m.checkPlan()
 	m.checkFiles()

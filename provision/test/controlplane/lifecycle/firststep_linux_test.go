@@ -45,7 +45,7 @@ func (c *cluster) rehearse() {
 }
 
 func (c *cluster) undo() {
-	c.follow(adoptGuide, "Go back")
+	c.follow(adoptGuide, "Roll back")
 	c.serves(c.nodes...)
 	c.hasNoLeftovers()
 	c.contains(c.Must("! muster status"), "an etcd that muster does not operate runs on cp1, cp2, cp3")
@@ -86,7 +86,7 @@ func (c *cluster) storesEvents(port, otherPort string) {
 }
 
 func (c *cluster) moveEvents() {
-	const heading = "Move only the events"
+	const heading = "Migrate only the events"
 	c.Write("events.yaml", c.block(eventsGuide, heading, "yaml"))
 	c.follow(eventsGuide, heading)
 	c.configureAPIServers(c.block(eventsGuide, switchHeading, "yaml"))

@@ -156,7 +156,7 @@ func (c *cluster) storedEtcdConfig() string {
 }
 
 func (c *cluster) adopt() {
-	c.contains(c.follow("adopt.md", "Take over an existing etcd"), "local -> external", "only muster renews")
+	c.contains(c.follow("adopt.md", "Migrate an existing etcd to muster"), "local -> external", "only muster renews")
 	c.settled(c.nodes...)
 	c.onAll("test ! -e /run/systemd/system/kubelet.service.d/*; ! grep -a HTTPS_PROXY /proc/$(pgrep -x kubelet)/environ")
 	for _, n := range c.nodes {
