@@ -119,6 +119,6 @@ func warnOfOpenPoints(s *converge.State) {
 		return
 	}
 	for _, f := range OpenPoints(s) {
-		s.Report(engine.Warning, "verify", "", fmt.Sprintf("still open: %s: %s; %s", f.Code, f.What, f.Remedy))
+		s.Report(engine.Warning, "verify", "", fmt.Sprintf("next step: %s: %s; %s", f.Code, f.What, f.Remedy))
 	}
 }

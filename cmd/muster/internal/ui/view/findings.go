@@ -135,4 +135,4 @@ func OpenText(open []provision.Finding) string {
 }
 
 // OpenHeading stands above the next steps that apply lists.
-const OpenHeading = "still open (to ignore a point, list its name under ignoreWarnings):\n"
+const OpenHeading = "next steps (to skip one, list its name under ignoreWarnings):\n"
