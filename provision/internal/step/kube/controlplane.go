@@ -75,6 +75,8 @@ type component struct {
 	host *engine.Host
 	// open reports that its health check has answered before.
 	open bool
+	// renewed reports that its certificates have just changed.
+	renewed bool
 	// flags are values that a new process must have.
 	flags map[string]string
 }

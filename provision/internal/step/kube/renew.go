@@ -190,7 +190,7 @@ func (p Plane) nameKubeconfigs(h *engine.Host, renewed []collector.KubeadmCertif
 // restartOutdated returns a *LostError if a process that worked before does not work now.
 func (p Plane) restartOutdated(ctx context.Context, n kubeadmNode) error {
 	for _, c := range n.outdated() {
-		c.open = c.Ask(ctx, c.host.Remote) == nil
+		c.open, c.renewed = c.Ask(ctx, c.host.Remote) == nil, true
 		if machines := len(Machines(p.Run)); c.open && c.Name == collector.APIServer && machines > 1 && len(p.Unserved(ctx)) == machines-1 {
 			c.host.Warn("the kube-apiserver is the last one that works, so a later run restarts it; it loads its new certificates by itself")
 			continue

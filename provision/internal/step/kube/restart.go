@@ -48,7 +48,7 @@ func (p Plane) restart(ctx context.Context, c component) error {
 	if c.Pod { // the kubelet starts it again
 		command.Functions, command.Script, command.Args = hostdata.StarterFunctions, stopScript, c.stopArguments()
 	}
-	if c.Stale() { // the start of a process is known only to the second
+	if c.Stale() || c.renewed { // the start of a process is known only to the second
 		command.Script = "sleep 1\n" + command.Script
 	}
 	if err := c.host.ChangeByScript(ctx, "restarted the "+c.Name, command); err != nil {

@@ -77,15 +77,18 @@ func joiningOf(config mapping, address string, stacked bool) (joining, error) {
 	delete(config, "controlPlane")
 	delete(config, "discovery")
 	config["kind"] = "JoinConfiguration"
-	if stacked { // the script has run these two already
-		j.SkippedPhases = "preflight,kubelet-start"
-		theirs, _ := config["skipPhases"].([]any)
-		for _, phase := range theirs {
-			if !phaseShape.MatchString(fmt.Sprint(phase)) {
-				return j, fmt.Errorf("%q under skipPhases is not the name of a phase", phase)
-			}
-			j.SkippedPhases += fmt.Sprint(",", phase)
+	// The script has run these phases already. A second download would write the CA of etcd in the second in which the
+	// kube-apiserver starts, and status could not tell that this process has the present file.
+	j.SkippedPhases = "control-plane-prepare/download-certs"
+	if stacked {
+		j.SkippedPhases = "preflight,kubelet-start," + j.SkippedPhases
+	}
+	theirs, _ := config["skipPhases"].([]any)
+	for _, phase := range theirs {
+		if !phaseShape.MatchString(fmt.Sprint(phase)) {
+			return j, fmt.Errorf("%q under skipPhases is not the name of a phase", phase)
 		}
+		j.SkippedPhases += fmt.Sprint(",", phase)
 	}
 	nested, err := yaml.Marshal(mapping{"controlPlane": plane})
 	if err != nil {
