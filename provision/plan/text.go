@@ -82,7 +82,7 @@ func (c Change) write(b *strings.Builder, colors bool) {
 	}
 	fmt.Fprintf(b, "  %s%s %-8s%s %-12s %s\n", begin, s.sign, c.Action, end, c.Kind, c.Name)
 	for _, d := range c.Details {
-		fmt.Fprintf(b, "      %s\n", readable(d))
+		fmt.Fprintf(b, "      %s\n", inInventoryTerms(readable(d)))
 	}
 }
 
