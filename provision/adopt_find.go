@@ -48,7 +48,7 @@ func FindEtcd(ctx context.Context, hosts *inventory.Cluster, o Options, server s
 		examiner := preflight.Examiner{Run: s.Run, Store: s.PKI}
 		problems, err := examiner.Examine(s.Hosts, preflight.Privilege, preflight.AsRoot(func(e *preflight.Exam) error {
 			if a.Old(e.Name) == nil {
-				e.Problem(oldetcd.ErrNothing.Error(), "start it, as root or with a unit of the system, and name only hosts on which etcd is installed")
+				adoption.ReportNoEtcd(e, "start it, as root or with a unit of the system, and name only hosts on which etcd is installed")
 			}
 			return nil
 		}))
@@ -57,9 +57,14 @@ func FindEtcd(ctx context.Context, hosts *inventory.Cluster, o Options, server s
 		}
 		return problems.OrNil()
 	})
-	// The facts have the addresses of the host.
-	if err := s.Do(ctx, engine.EachHost("connect", engine.Connect), engine.EachHost("look", a.Look), missing,
-		engine.EachHost("facts", converge.ReadFactsWithoutBinaries)); err != nil {
+	// The facts have the addresses of the host, and the record of an installation by muster.
+	facts := engine.EachHost("facts", func(ctx context.Context, h *engine.Host) error {
+		if h.Remote.Privilege().Problem != "" {
+			return nil // the next step reports it
+		}
+		return converge.ReadFactsWithoutBinaries(ctx, h)
+	})
+	if err := s.Do(ctx, engine.EachHost("connect", engine.Connect), engine.EachHost("look", a.Look), facts, missing); err != nil {
 		return nil, withJournals(ctx, s.Run, err)
 	}
 	byOthers := func(h inventory.Host) bool { return a.Old(h.Name).Installer != oldetcd.Kubeadm }

@@ -4,6 +4,7 @@ package pemfile
 
 import (
 	"bytes"
+	"encoding/pem"
 	"strings"
 
 	"muster/templates/shellword"
@@ -32,6 +33,23 @@ func Fault(path string, text []byte) (cause, hint string) {
 		return "is in DER format", "convert it to PEM: " + convert(path, "x509", "-inform", "DER")
 	}
 	return "is not in PEM format", "restore the file, or convert it with openssl"
+}
+
+// KeyFault returns why a file cannot be parsed as a private key, or "" if it can. The text follows the name of the file.
+func KeyFault(text []byte) string {
+	if cause, _ := Fault("", text); cause != "" {
+		return cause
+	}
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if !strings.HasSuffix(block.Type, "PRIVATE KEY") { // such as EC PARAMETERS
+			continue
+		}
+		if _, err := parseKey(block); err != nil {
+			return "cannot be parsed: " + err.Error()
+		}
+		return ""
+	}
+	return "contains no complete private key in PEM"
 }
 
 // sequence is the first byte of every certificate and key in DER.

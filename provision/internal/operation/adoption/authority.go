@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"muster/pki"
+	"muster/pki/pemfile"
 	"muster/provision/internal/engine"
 	"muster/provision/internal/step/preflight"
 )
@@ -80,6 +81,9 @@ func (a examination) findKey(ctx context.Context) error {
 				old.CAKey = name
 				break
 			}
+			if fault := pemfile.KeyFault(files[name]); old.keyFault == "" && len(files[name]) > 0 && fault != "" {
+				old.keyFault = name + " " + fault
+			}
 		}
 		if len(a.CAKey) == 0 {
 			a.CAKey = files[old.CAKey]
@@ -96,12 +100,28 @@ func (a examination) checkKey(problems *preflight.Error) {
 		problems.Add(a.Cluster.Name, err.Error(), "")
 	case key || a.Cluster.PKI.External || a.whyNewCA() != "":
 	case len(a.CAKey) == 0:
-		problems.Add(a.Cluster.Name, "the CA key is on no host, and muster needs it to create certificates that the other members and the clients trust", fix)
+		a.reportMissingKey(problems, fix)
+	case pemfile.KeyFault(a.CAKey) != "":
+		problems.Add(a.Cluster.Name, "the file in --ca-key "+pemfile.KeyFault(a.CAKey), convertKey)
 	default:
 		if _, err := pki.TemporaryClient(a.oldCA(), a.CAKey); err != nil {
 			problems.Add(a.Cluster.Name, "the CA of etcd cannot sign with this key: "+err.Error(), fix)
 		}
 	}
+}
+
+const convertKey = "convert a copy of the key to unencrypted PKCS#8 in PEM with openssl pkey, and pass that copy with --ca-key"
+
+// reportMissingKey names a file that may be the CA key, so that nobody gives up a CA whose key only needs a conversion.
+func (a examination) reportMissingKey(problems *preflight.Error, fix string) {
+	for _, h := range a.oldCluster().withOld() {
+		if fault := a.olds[h.Name].keyFault; fault != "" {
+			problems.Add(h.Name, "muster cannot use the CA key: "+fault, convertKey)
+			return
+		}
+	}
+	problems.Add(a.Cluster.Name,
+		"the CA key is on no host, and muster needs it to create certificates that the other members and the clients trust", fix)
 }
 
 func (a examination) oldCA() []byte {

@@ -80,6 +80,16 @@ func (a *Adoption) Examine(ctx context.Context) error {
 	return a.Servers.CheckQuota(ctx, a.examination().newData())
 }
 
+// ReportNoEtcd reports a host that has no etcd to adopt. fix is for a host that muster has not installed.
+func ReportNoEtcd(e *preflight.Exam, fix string) {
+	if cluster := e.Facts.Record.Cluster; cluster != "" {
+		e.Problem("muster has already installed its server on this host, for cluster "+cluster,
+			"there is nothing to adopt; run muster status with the inventory of that cluster")
+		return
+	}
+	e.Problem(oldetcd.ErrNothing.Error(), fix)
+}
+
 // checkHost makes checks on hosts that have an etcd, or a record of one.
 func (a examination) checkHost(checks ...preflight.Check) preflight.Check {
 	return func(e *preflight.Exam) error {
@@ -94,7 +104,7 @@ func (a examination) checkHost(checks ...preflight.Check) preflight.Check {
 			return nil
 		}
 		if a.olds[e.Name] == nil && e.Facts.Adoption == (actual.Adoption{}) {
-			e.Problem(oldetcd.ErrNothing.Error(), "start its etcd, or remove the host from the inventory")
+			ReportNoEtcd(e, "start its etcd, or remove the host from the inventory")
 			return nil
 		}
 		return preflight.AsRoot(checks...)(e)

@@ -50,6 +50,7 @@ type Old struct {
 	peerCert    []byte
 	names       []string // in the server and peer certificates
 	keyFiles    []string // may have the CA key
+	keyFault    string   // names one of keyFiles that cannot be parsed, and the cause
 	sharedCA    bool     // with Kubernetes
 	closedDir   string   // keeps the new member from its data directory
 	ignoresV2   bool

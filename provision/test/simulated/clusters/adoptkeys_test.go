@@ -54,3 +54,14 @@ func TestAdoptedKeysKeepTheirAlgorithm(t *testing.T) {
 		t.Errorf("the warnings of rotate-ca: %q", warnings)
 	}
 }
+
+func TestAdoptNamesAnUnparsableKey(t *testing.T) {
+	t.Parallel()
+	a := newAdoption(t, oldetcd.Etcdadm, 1)
+	unparsable := []byte("-----BEGIN PRIVATE KEY-----\nMAA=\n-----END PRIVATE KEY-----\n")
+	if err := os.WriteFile(a.hosts[0].Path("/etc/etcd/pki/ca.key"), unparsable, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	a.mustRefuse(provision.AdoptOptions{}, "/etc/etcd/pki/ca.key cannot be parsed: asn1")
+	a.mustRefuse(provision.AdoptOptions{CAKey: unparsable}, "the file in --ca-key cannot be parsed: asn1")
+}
