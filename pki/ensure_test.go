@@ -502,7 +502,7 @@ func TestBadSpecs(t *testing.T) {
 func TestOpenClient(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "pki")
 	_, _, err := OpenClient(dir)
-	wantError(t, err, "read the certificates in "+dir, "muster apply")
+	wantError(t, err, "nothing is installed yet, or pki.dir is wrong: "+dir, "muster apply")
 	bundle, _ := mustEnsure(t, dir, threeHosts())
 	ca, client, err := OpenClient(dir)
 	must(t, err)

@@ -27,8 +27,12 @@ func (s *Store) OpenClient() (ca []byte, client Pair, err error) {
 	} {
 		text, err := d.read(file.name)
 		if errors.Is(err, fs.ErrNotExist) {
+			cause := fmt.Errorf("read the certificates in %s: %w", dir, err)
+			if file.name == caCert {
+				cause = fmt.Errorf("nothing is installed yet, or pki.dir is wrong: %s/%s: %w", dir, caCert, fs.ErrNotExist)
+			}
 			return nil, Pair{}, &Error{
-				err:  fmt.Errorf("read the certificates in %s: %w", dir, err),
+				err:  cause,
 				hint: "run muster apply to create them; if the cluster exists, set pki.dir to the directory that it was created with, or run muster certs recover",
 			}
 		}

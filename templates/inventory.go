@@ -32,6 +32,10 @@ type Controller struct {
 	Address string
 	User    string // when it differs between hosts
 	Port    int    // when it differs between hosts
+	// InternalAddress, IdentityFile and Bastion may be empty. A bastion has no Name and no InternalAddress.
+	InternalAddress string
+	IdentityFile    string
+	Bastion         *Controller
 }
 
 func quoteInventory(s string) string { return strconv.Quote(EscapeVariables(s)) }

@@ -22,6 +22,7 @@ import (
 	"go.etcd.io/etcd/pkg/v3/cobrautl"
 	"go.etcd.io/etcd/server/v3/etcdmain"
 
+	"muster/cmd/internal/flaghelp"
 	"muster/cmd/musterctl/ctlv2"
 	"muster/kvserver/hint"
 	"muster/kvserver/report"
@@ -45,6 +46,7 @@ func main() {
 	api := os.Getenv(apiVariable)
 	if own := ownCommandFor(os.Args, api); own != nil {
 		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+		flaghelp.BareSwitches(own)
 		err := own.ExecuteContext(ctx)
 		stop()
 		exitOn(err)
@@ -74,6 +76,7 @@ func main() {
 		fmt.Fprintln(os.Stderr, "hint: the member on this host needs a client certificate; as root, pass", flags)
 	}
 	os.Args = append(os.Args[:1:1], corrected(os.Args[1:])...)
+	flaghelp.BareSwitches(clientRoot)
 	if err := ctlv3.Start(); err != nil { // it has printed the error
 		if fix := hint.Of(suggestion(err)); fix != "" {
 			fmt.Fprintln(os.Stderr, "hint:", fix)

@@ -8,6 +8,8 @@ import (
 	"github.com/spf13/cobra"
 	"go.etcd.io/etcd/etcdutl/v3/etcdutl"
 	"go.etcd.io/etcd/pkg/v3/cobrautl"
+
+	"muster/cmd/internal/flaghelp"
 )
 
 // flockTimeout is how long upstream's etcdutl waits for a database that
@@ -51,6 +53,7 @@ func newSnapshotTool() *cobra.Command {
 
 func runOffline(root *cobra.Command, args []string) (exitCode int) {
 	root.SetArgs(args)
+	flaghelp.BareSwitches(root)
 	if root.Execute() != nil { // it has printed the error
 		return cobrautl.ExitError
 	}

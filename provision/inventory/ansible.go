@@ -1,64 +1,60 @@
 package inventory
 
 import (
+	"errors"
+	"fmt"
+	"io"
 	"net"
-	"strconv"
+	"path/filepath"
 	"strings"
 
+	"muster/provision/hint"
 	"muster/provision/inventory/internal/ansible"
 	"muster/templates/shellword"
 )
 
-func ansibleProblem(file string, other *ansible.Inventory) Problem {
-	var logins, entries []string
-	for _, h := range other.EtcdHosts() {
-		login := h.Address
-		if h.Port != "" {
-			login = net.JoinHostPort(login, h.Port)
-		}
-		logins, entries = append(logins, strings.TrimPrefix(h.User+"@"+login, "@")), append(entries, ansibleEntry(h))
-	}
-	steps := "add names, private addresses (internalAddress) and the bastion to the file from muster init with the addresses of the etcd hosts"
-	if logins != nil {
-		steps = "run `muster init " + shellword.Join(logins...) + "`, and replace the list in its file by controllers: [" + strings.Join(entries, ", ") + "]"
+func ansibleProblem(file string) Problem {
+	command := "muster init --from " + shellword.Quote(file)
+	if filepath.Clean(file) == "muster.yaml" { // init never overwrites a file
+		command += " -f cluster.yaml"
 	}
 	return Problem{
 		File: file, Line: 1, Column: 1, Text: "this is an inventory of Ansible or Kubespray, not of muster",
-		Hint: "docs/adopt.md has the steps if etcd runs there already; for a new cluster, " + steps,
+		Hint: "to convert it, run " + command,
 	}
 }
 
-// ansibleEntry returns a host as an element of controllers.
-func ansibleEntry(h ansible.Host) string {
-	bastion := ""
-	for _, b := range h.Bastions {
-		bastion = flowMapping("address", flowScalar(b.Address), "user", flowScalar(b.User), "port", b.Port, "bastion", bastion)
+// HostsOfAnsible returns the hosts of the group etcd or etcd_cluster in an Ansible or Kubespray inventory, in INI or YAML.
+// It sets their names, addresses and SSH settings, and no defaults.
+func HostsOfAnsible(r io.Reader) ([]Host, error) {
+	text, err := io.ReadAll(io.LimitReader(r, MaxSize+1))
+	if err != nil {
+		return nil, err
 	}
-	name := strings.ReplaceAll(strings.ToLower(h.Name), "_", "-")
-	if net.ParseIP(name) != nil {
-		name = ""
+	if len(text) > MaxSize {
+		return nil, hint.Add(fmt.Errorf("the file is larger than %d KiB", MaxSize>>10), "pass a copy with only the etcd hosts")
 	}
-	return flowMapping("name", flowScalar(name), "address", flowScalar(h.Address), "internalAddress", flowScalar(h.InternalAddress),
-		"ssh", flowMapping("user", flowScalar(h.User), "port", h.Port, "identityFile", flowScalar(h.IdentityFile), "bastion", bastion))
+	other := ansible.Read(string(decoded(text)))
+	if other == nil {
+		return nil, hint.Add(errors.New("the file is not an Ansible inventory in INI or YAML"),
+			"pass the output of ansible-inventory --list --yaml")
+	}
+	found, err := other.EtcdHosts()
+	var hosts []Host
+	for _, h := range found {
+		hosts = append(hosts, hostOfAnsible(h))
+	}
+	return hosts, err
 }
 
-// flowMapping takes keys and values in turn, and leaves out what is empty.
-func flowMapping(pairs ...string) string {
-	var fields []string
-	for i := 0; i < len(pairs); i += 2 {
-		if pairs[i+1] != "" {
-			fields = append(fields, pairs[i]+": "+pairs[i+1])
-		}
+func hostOfAnsible(from ansible.Host) Host {
+	h := Host{Address: from.Address, InternalAddress: from.InternalAddress}
+	if net.ParseIP(from.Name) == nil {
+		h.Name = strings.ReplaceAll(strings.ToLower(from.Name), "_", "-")
 	}
-	if fields == nil {
-		return ""
+	h.SSH.User, h.SSH.Port, h.SSH.IdentityFile = from.User, from.Port, from.IdentityFile
+	for _, b := range from.Bastions {
+		h.SSH.Bastion = &SSH{Address: b.Address, User: b.User, Port: b.Port, IdentityFile: b.IdentityFile, Bastion: h.SSH.Bastion}
 	}
-	return "{" + strings.Join(fields, ", ") + "}"
-}
-
-func flowScalar(value string) string {
-	if strings.ContainsAny(value, `:,[]{}#&*!|>'"%@`) {
-		return strconv.Quote(value)
-	}
-	return value
+	return h
 }

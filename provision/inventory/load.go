@@ -108,8 +108,8 @@ func LoadAll(name string, r io.Reader, opts ...Option) ([]*Cluster, []Warning, e
 	}
 	warnings.sort()
 	if len(problems) > 0 && len(text) <= MaxSize {
-		if other := ansible.Read(string(decoded(text))); other != nil {
-			return nil, nil, Problems{ansibleProblem(name, other)}
+		if ansible.Read(string(decoded(text))) != nil {
+			return nil, nil, Problems{ansibleProblem(name)}
 		}
 	}
 	if len(problems) > 0 {

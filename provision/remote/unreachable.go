@@ -2,7 +2,6 @@ package remote
 
 import (
 	"errors"
-	"fmt"
 	"net"
 	"strings"
 	"syscall"
@@ -26,12 +25,8 @@ type UnreachableError struct {
 	err   error // with the hint
 }
 
-func (e *UnreachableError) Error() string {
-	if e.Refused {
-		return fmt.Sprintf("%s: %v", e.title, e.err)
-	}
-	return fmt.Sprintf("%s: connect: %v", e.title, e.err)
-}
+// Error leaves out the text of the dialer, which repeats the address and the word "connect".
+func (e *UnreachableError) Error() string { return e.title + ": " + e.Cause }
 
 func (e *UnreachableError) Unwrap() error { return e.err }
 

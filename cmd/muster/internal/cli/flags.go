@@ -21,8 +21,8 @@ const (
 	IdentityUsage    = "age identity file that decrypts the backup"
 	NewCAUsage       = "create a new CA if certificates are needed and the CA key is lost; every client then needs new files"
 	CopyUsage        = "make a separate cluster, which leaves the backups, the state file and the kube-apiservers of the original alone"
-	OtherServerUsage = "that its hosts get another server"
-	DowngradeUsage   = "go back from a release that is newer than this muster"
+	OtherServerUsage = "accept a migration between etcd and musterd"
+	DowngradeUsage   = "allow a downgrade from a release that is newer than this muster"
 )
 
 // DefaultBump is the recommendation of etcd's operations guide for a snapshot that

@@ -178,6 +178,11 @@ func (s Source) openInventory(name string) (io.ReadCloser, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		fix = fmt.Sprintf("pass an inventory with --file, or create one: muster init --file %s root@10.240.0.10", shellword.Quote(name))
 	}
+	if stem, isYAML := strings.CutSuffix(name, ".yaml"); isYAML {
+		if _, err := os.Stat(stem + ".yml"); err == nil {
+			fix = fmt.Sprintf("%s.yml exists: pass -f %s, or rename that file", stem, shellword.Quote(stem+".yml"))
+		}
+	}
 	return nil, usage.Error(fmt.Errorf("read the inventory: %w", err), fix)
 }
 

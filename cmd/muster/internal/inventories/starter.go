@@ -2,6 +2,7 @@ package inventories
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -22,6 +23,8 @@ import (
 type Starter struct {
 	Name, IdentityFile, Topology, BackupTo, ServerBinary string
 	Hosts, APIServers                                    []string
+	// Imported are the hosts of another tool's inventory, in place of Hosts.
+	Imported []inventory.Host
 }
 
 // Render returns an inventory. It needs at least one host.
@@ -33,14 +36,17 @@ func (s Starter) Render() ([]byte, error) {
 	if s.Topology == string(inventory.Stacked) && len(s.APIServers) > 0 {
 		return nil, usage.Error(errors.New("in the stacked topology every controller has a kube-apiserver"), "omit --apiserver")
 	}
-	starter.Controllers, starter.APIServers = starter.Controllers[:len(s.Hosts)], starter.Controllers[len(s.Hosts):]
+	starter.Controllers, starter.APIServers = slices.Clip(starter.Controllers[:len(s.Hosts)]), starter.Controllers[len(s.Hosts):]
+	for _, h := range s.Imported {
+		starter.Controllers = append(starter.Controllers, s.controllerOf(h))
+	}
 	for i, a := range starter.APIServers {
 		if slices.ContainsFunc(starter.Controllers, func(c templates.Controller) bool { return c.Address == a.Address && c.Port == a.Port }) {
 			starter.APIServers[i].User = "" // a controller has its login in its own entry
 		}
 	}
 	for i := range starter.Controllers {
-		starter.Controllers[i].Name = fmt.Sprintf("controller-%d", i)
+		starter.Controllers[i].Name = cmp.Or(starter.Controllers[i].Name, fmt.Sprintf("controller-%d", i))
 	}
 	shareLogin(&starter)
 	if s.ServerBinary != "" {
@@ -51,6 +57,32 @@ func (s Starter) Render() ([]byte, error) {
 	}
 	starter.LargeQuota, starter.Snapshots, starter.BackupTo, starter.Topology = true, true, s.BackupTo, s.Topology
 	return render(starter)
+}
+
+func (s Starter) controllerOf(h inventory.Host) templates.Controller {
+	c := templates.Controller{Name: h.Name, Address: h.Address, User: h.SSH.User, Port: h.SSH.Port, Bastion: s.bastionOf(h.SSH.Bastion)}
+	if h.InternalAddress != h.Address {
+		c.InternalAddress = h.InternalAddress
+	}
+	c.IdentityFile = s.importedKey(h.SSH.IdentityFile)
+	return c
+}
+
+func (s Starter) bastionOf(b *inventory.SSH) *templates.Controller {
+	if b == nil {
+		return nil
+	}
+	return &templates.Controller{
+		Address: b.Address, User: b.User, Port: b.Port, IdentityFile: s.importedKey(b.IdentityFile), Bastion: s.bastionOf(b.Bastion),
+	}
+}
+
+// importedKey lets --identity-file replace the keys of the other inventory, which may be those of another workstation.
+func (s Starter) importedKey(file string) string {
+	if s.IdentityFile != "" {
+		return ""
+	}
+	return file
 }
 
 // OfHosts returns a cluster of hosts that are written as for Starter.
@@ -104,6 +136,34 @@ func checkStarter(text []byte) error {
 	// Omit the position: the file is not written.
 	first := problems[0]
 	return usage.Error(fmt.Errorf("these arguments result in an invalid inventory: %s: %s", first.Field, first.Text), first.Hint)
+}
+
+// Understood describes how the hosts were read, and warns of arguments that were probably meant differently.
+func (s Starter) Understood() (summary string, warnings []string) {
+	var machines []templates.Controller
+	for i, host := range s.Hosts {
+		c, _ := parseMachine(host) // Render has reported the error
+		machines = append(machines, c)
+		isWord := func(host string) bool { return !strings.ContainsAny(host, ".:@") }
+		if i == 0 && len(s.Hosts) > 1 && isWord(host) && !slices.ContainsFunc(s.Hosts[1:], isWord) {
+			warnings = append(warnings, fmt.Sprintf("%s is taken as a host; to name the cluster, pass --cluster %[1]s instead", host))
+		}
+		if c.Port == 2379 || c.Port == 2380 {
+			warnings = append(warnings, fmt.Sprintf("%d is taken as the SSH port of %s; omit the port of etcd", c.Port, c.Address))
+		}
+	}
+	for _, h := range s.Imported {
+		machines = append(machines, s.controllerOf(h))
+	}
+	var logins []string
+	for _, c := range machines {
+		login := strings.TrimPrefix(c.User+"@"+c.Address, "@")
+		if c.Port != 0 {
+			login += fmt.Sprintf(" (SSH port %d)", c.Port)
+		}
+		logins = append(logins, login)
+	}
+	return fmt.Sprintf("cluster %s on %s", s.Name, strings.Join(logins, ", ")), warnings
 }
 
 // parseMachine reads [user@]address[:port].

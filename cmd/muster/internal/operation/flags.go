@@ -108,7 +108,7 @@ func (f *Flags) AddApplyFlags(cmd *cobra.Command) {
 	set.IntVar(&f.Concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
 	f.Timeout.AddTo(set)
 	set.BoolVarP(&f.Yes, "yes", "y", false, "skip the confirmation")
-	f.AddOutage(set, "that all members stop for a migration to another server")
+	f.AddOutage(set, "accept the outage of a migration between etcd and musterd")
 	f.AddRisks(set)
 	set.StringVar(&f.Approved, "plan", "", "apply only the plan with this fingerprint, which muster plan prints, and skip the confirmation")
 }

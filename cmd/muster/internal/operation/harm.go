@@ -26,22 +26,22 @@ type HarmFlags struct{ Outage, Lose, Risks []string }
 
 // AddOutage defines --yes-outage; what ends its help text.
 func (h *HarmFlags) AddOutage(set *pflag.FlagSet, what string) {
-	set.StringSliceVar(&h.Outage, OutageFlag, nil, "accept for this `cluster` "+what)
+	set.StringSliceVar(&h.Outage, OutageFlag, nil, "for this `cluster`, "+what)
 }
 
 // AddLose defines --yes-lose-writes; what ends its help text.
 func (h *HarmFlags) AddLose(set *pflag.FlagSet, what string) {
-	set.StringSliceVar(&h.Lose, LoseFlag, nil, "accept for this `cluster` "+what)
+	set.StringSliceVar(&h.Lose, LoseFlag, nil, "for this `cluster`, "+what)
 }
 
 // AddRisks defines --accept-risk.
 func (h *HarmFlags) AddRisks(set *pflag.FlagSet) {
 	set.StringSliceVar(&h.Risks, RiskFlag, nil,
-		"accept the risks with these `codes`, which the refusal names; a code that the run does not have is an error")
+		"accept the risks with these `codes`, which the refusal names; a needless code is an error")
 }
 
 // NothingMore is the usage of a flag for a harm that the command does not have.
-const NothingMore = "the confirmation, and no risk"
+const NothingMore = "skip the confirmation; this accepts no risk"
 
 func (h HarmFlags) given() bool { return len(h.Outage)+len(h.Lose)+len(h.Risks) > 0 }
 

@@ -2,6 +2,7 @@ package rootcmd
 
 import (
 	"io"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -17,7 +18,7 @@ func TestHelpFitsATerminal(t *testing.T) {
 		cmd.SetOut(&out)
 		cmd.Help()
 		for line := range strings.SplitSeq(out.String(), "\n") {
-			if len(line) > helpWidth && !isQuotedExample(line) {
+			if len(line) > helpWidth {
 				t.Errorf("%s: %q", cmd.CommandPath(), line)
 			}
 		}
@@ -37,4 +38,46 @@ func TestHelpFitsATerminal(t *testing.T) {
 		}
 	}
 	visit(New(cli.NewFactory(nil, io.Discard, io.Discard)))
+}
+
+func TestHelpBeginsWithTwoSentencesAndTheExamples(t *testing.T) {
+	const mostDetails = 20 // lines
+	sentenceEnd := regexp.MustCompile(`[\w)"]\.(\s|$)`)
+	var visit func(*cobra.Command)
+	visit = func(cmd *cobra.Command) {
+		var out strings.Builder
+		cmd.SetOut(&out)
+		cmd.InitDefaultHelpFlag()
+		cmd.Help()
+		summary, rest, _ := strings.Cut(out.String(), "\n\n")
+		rest, hasExamples := strings.CutPrefix(rest, "Examples:\n"+cmd.Example+"\n\n")
+		details, flags, _ := strings.Cut(rest, "Usage:")
+		if len(sentenceEnd.FindAllString(summary, -1)) != 2 || !hasExamples || strings.Count(details, "\n") > mostDetails ||
+			strings.Contains(flags, "[=") {
+			t.Errorf("want two sentences, the examples, %d lines of details at most, and bare switches:\n%s", mostDetails, &out)
+		}
+		for _, sub := range cmd.Commands() {
+			if !sub.Hidden {
+				visit(sub)
+			}
+		}
+	}
+	visit(New(cli.NewFactory(nil, io.Discard, io.Discard)))
+}
+
+func TestTranslationsNameCommandsThatParse(t *testing.T) {
+	for _, row := range translations {
+		for _, command := range regexp.MustCompile(`(?:run|mean) muster ([^;?]+)`).FindAllStringSubmatch(row.answer, -1) {
+			cmd, args, err := New(cli.NewFactory(nil, io.Discard, io.Discard)).Find(strings.Fields(command[1]))
+			if cmd.InitDefaultHelpFlag(); err == nil {
+				err = cmd.ParseFlags(args)
+			}
+			if err == nil {
+				err = cmd.ValidateArgs(cmd.Flags().Args())
+			}
+			if err != nil {
+				t.Errorf("muster %s: %v", command[1], err)
+			}
+		}
+	}
 }

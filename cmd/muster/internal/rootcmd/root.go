@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/cmd/internal/flaghelp"
 	"muster/cmd/muster/internal/cli"
 	"muster/cmd/muster/internal/command/backup"
 	"muster/cmd/muster/internal/command/certs"
@@ -41,7 +42,7 @@ func Run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer
 	root := New(factory)
 	root.SetArgs(args)
 	cmd, err := root.ExecuteContextC(ctx)
-	factory.Errors.Command, err = cmd, suggestFlag(cmd, suggest(root, err))
+	factory.Errors.Command, err = cmd, suggest(cmd, args, factory.Errors.Started, err)
 	if errors.Is(err, errortext.ErrDrift) {
 		factory.Runner.Progress.CloseEvents(nil)
 		return errortext.ExitDrift
@@ -58,22 +59,18 @@ func Run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer
 func New(factory *cli.Factory) *cobra.Command {
 	o := &rootOptions{Factory: factory}
 	root := &cobra.Command{
-		Use:   "muster",
-		Short: "install and operate an etcd-compatible cluster",
-		Long: `muster installs and operates an etcd-compatible key-value cluster. It reads a
-YAML inventory of the hosts, connects to each of them over SSH, installs
-the server with its own CA and certificates, starts it, and verifies that every
-member is healthy.
-
-    muster init root@10.240.0.10 root@10.240.0.11 root@10.240.0.12
-    muster apply
+		Use:     "muster",
+		Short:   "install and operate etcd for Kubernetes",
+		Example: "  muster init root@10.240.0.10 root@10.240.0.11 root@10.240.0.12\n  muster apply\n  muster status",
+		Long: `muster installs and operates etcd for Kubernetes over SSH, from one YAML
+inventory. The hosts run either musterd, its own etcd-compatible server, or
+upstream etcd.
 
 exit codes: 0 ok, 1 failed, 2 usage or invalid inventory; plan: 2 changes due`,
-		Version:                    thisBuild().String(),
-		DisableSuggestions:         true, // suggest has them
-		SuggestionsMinimumDistance: 2,
-		SilenceErrors:              true,
-		SilenceUsage:               true,
+		Version:            thisBuild().String(),
+		DisableSuggestions: true, // suggest has them
+		SilenceErrors:      true,
+		SilenceUsage:       true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			if identity := cmd.Flags().Lookup("identity"); identity != nil {
 				_ = identity.Value.Set(factory.Runner.Credentials.Pipes.Path(identity.Value.String())) // it takes any string
@@ -111,6 +108,7 @@ exit codes: 0 ok, 1 failed, 2 usage or invalid inventory; plan: 2 changes due`,
 	acceptYes(root)
 	completions{factory.Inventory}.addTo(root)
 	wrapHelp(root)
+	flaghelp.BareSwitches(root)
 	factory.Inventory.Root, factory.IO.Advice.Root = root, root
 	return root
 }

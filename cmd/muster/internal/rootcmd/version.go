@@ -35,6 +35,7 @@ func newVersionCommand(factory *cli.Factory) *cobra.Command {
 	return &cobra.Command{
 		Use:     "version",
 		Short:   "print the version of muster",
+		Long:    "version prints the release of muster, its commit, its Go version and its\nplatform. It contacts no host.",
 		Example: "  muster version",
 		Args:    cli.NoArguments,
 		RunE:    func(*cobra.Command, []string) error { return o.run() },

@@ -3,112 +3,117 @@ package ansible
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"net"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"gopkg.in/yaml.v3"
+
+	"muster/provision/hint"
 )
 
 type variables map[string]string
 
 type group struct {
+	name            string
 	hosts, children []string
+	parents         []*group
 	vars            variables
+}
+
+type host struct {
+	groups []*group
+	vars   variables
 }
 
 // Inventory has the groups, and the variables of each host.
 type Inventory struct {
 	groups map[string]*group
-	hosts  map[string]variables
+	hosts  map[string]*host
+	// spent counts the work, which aliases and ranges could multiply.
+	spent   int
+	invalid bool
 }
 
-// Read returns nil for a text that is no inventory of Ansible, in INI or in YAML.
+func (in *Inventory) spend(work int) bool {
+	const limit = 1 << 21
+	in.spent += work
+	return in.spent <= limit
+}
+
+// Read returns nil for a text that is no inventory of Ansible, in INI or in YAML. Its time is linear in the size of the text.
 func Read(text string) *Inventory {
-	in := &Inventory{groups: map[string]*group{}, hosts: map[string]variables{}}
-	var groups map[string]yamlGroup
+	in := &Inventory{groups: map[string]*group{}, hosts: map[string]*host{}}
 	var root yaml.Node
-	if yaml.Unmarshal([]byte(text), &root) == nil && decodesQuickly(&root) && root.Decode(&groups) == nil {
-		for name, g := range groups {
-			in.addYAML(name, g)
+	if yaml.Unmarshal([]byte(text), &root) == nil && len(root.Content) == 1 && root.Content[0].Kind == yaml.MappingNode {
+		for _, g := range in.entries(root.Content[0], 0) {
+			in.addYAML(g.key, g.value, 0)
 		}
 	} else if !in.addINI(text) {
 		return nil
 	}
-	if len(in.hosts) == 0 && in.groups["etcd"] == nil && in.groups["etcd_cluster"] == nil {
+	if in.invalid || len(in.hosts) == 0 && in.groups["etcd"] == nil && in.groups["etcd_cluster"] == nil {
 		return nil
 	}
 	return in
 }
 
-// maxKeys bounds a mapping, such as the hosts of a group.
-const maxKeys = 5000
-
-// decodesQuickly keeps mappings from the YAML library that it would take minutes for: it compares
-// each key with all others, and makes an error of each equal pair.
-func decodesQuickly(n *yaml.Node) bool {
-	seen := map[string]bool{}
-	for i, inner := range n.Content {
-		if n.Kind == yaml.MappingNode && i%2 == 0 {
-			if seen[inner.Value] || len(seen) == maxKeys {
-				return false
-			}
-			seen[inner.Value] = true
-		}
-		if !decodesQuickly(inner) {
-			return false
-		}
-	}
-	return true
-}
-
 func (in *Inventory) group(name string) *group {
 	if in.groups[name] == nil {
-		in.groups[name] = &group{vars: variables{}}
+		in.groups[name] = &group{name: name, vars: variables{}}
 	}
 	return in.groups[name]
 }
 
-func (in *Inventory) addHost(g *group, name string) variables {
-	g.hosts = append(g.hosts, name)
-	if in.hosts[name] == nil {
-		in.hosts[name] = variables{}
-	}
-	return in.hosts[name]
+func (in *Inventory) addChild(parent *group, name string) {
+	child := in.group(name)
+	parent.children, child.parents = append(parent.children, name), append(child.parents, parent)
 }
 
-type yamlGroup struct {
-	Hosts    map[string]map[string]any
-	Children map[string]yamlGroup
-	Vars     map[string]any
-}
-
-func (in *Inventory) addYAML(name string, from yamlGroup) {
-	if from.Hosts == nil && from.Children == nil && from.Vars == nil {
-		return
+// addHosts adds the hosts of a pattern such as node1, node1:2222 or node[01:03].
+func (in *Inventory) addHosts(g *group, pattern string, vars variables) {
+	if match := withPort.FindStringSubmatch(pattern); match != nil {
+		pattern, vars["ansible_port"] = match[1]+match[2], cmp.Or(vars["ansible_port"], match[3])
 	}
-	g := in.group(name)
-	g.vars.add(from.Vars)
-	for _, host := range slices.Sorted(maps.Keys(from.Hosts)) {
-		in.addHost(g, host).add(from.Hosts[host])
-	}
-	for _, child := range slices.Sorted(maps.Keys(from.Children)) {
-		g.children = append(g.children, child)
-		in.addYAML(child, from.Children[child])
-	}
-}
-
-func (v variables) add(values map[string]any) {
-	for key, value := range values {
-		v[key] = fmt.Sprint(value)
+	for _, name := range in.expand(pattern, 1+len(vars)) {
+		if in.hosts[name] == nil {
+			in.hosts[name] = &host{vars: variables{}}
+		}
+		h := in.hosts[name]
+		g.hosts, h.groups = append(g.hosts, name), append(h.groups, g)
+		maps.Copy(h.vars, vars)
 	}
 }
 
 var (
-	section    = regexp.MustCompile(`^\[([\w-]+)(?::(children|vars))?\]$`)
+	withPort    = regexp.MustCompile(`^(?:\[([0-9a-fA-F]*:[0-9a-fA-F:]*:[0-9a-fA-F]*)\]|((?:[\w.-]|\[\w+:\w+\])+)):(\d+)$`)
+	numberRange = regexp.MustCompile(`^([\w.-]*)\[(\d{1,4}):(\d{1,4})\]([\w.-]*)$`)
+)
+
+// expand resolves one range of numbers, at a cost for each host. Any other pattern stays, and EtcdHosts refuses it.
+func (in *Inventory) expand(pattern string, cost int) (names []string) {
+	match := numberRange.FindStringSubmatch(pattern)
+	if match == nil {
+		return []string{pattern}
+	}
+	first, _ := strconv.Atoi(match[2]) // both are digits
+	last, _ := strconv.Atoi(match[3])
+	if first > last || !in.spend((last-first+1)*(cost+len(pattern))) {
+		return []string{pattern}
+	}
+	for n := first; n <= last; n++ {
+		names = append(names, fmt.Sprintf("%s%0*d%s", match[1], len(match[2]), n, match[4]))
+	}
+	return names
+}
+
+var (
+	section    = regexp.MustCompile(`^\[([\w.-]+)(?::(children|vars))?\]$`)
 	comment    = regexp.MustCompile(`(^|\s)[#;].*`)
 	assignment = regexp.MustCompile(`(\w+)\s*=\s*("[^"]*"|'[^']*'|\S+)`)
 )
@@ -117,29 +122,30 @@ func (in *Inventory) addINI(text string) (valid bool) {
 	g, kind := in.group("all"), ""
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(comment.ReplaceAllString(line, ""))
-		words, vars := strings.Fields(line), g.vars
+		words, vars := strings.Fields(line), variables{}
+		for _, pair := range assignment.FindAllStringSubmatch(line, -1) {
+			vars[pair[1]] = unquoted(pair[2])
+			valid = valid || strings.HasPrefix(pair[1], "ansible_")
+		}
 		switch header := section.FindStringSubmatch(line); {
 		case len(words) == 0:
 		case header != nil:
 			g, kind, valid = in.group(header[1]), header[2], true
 		case kind == "vars": // the value is the rest of the line
 			name, value, _ := strings.Cut(line, "=")
-			vars[strings.TrimSpace(name)] = strings.Trim(value, ` "'`)
-			continue
+			g.vars[strings.TrimSpace(name)] = unquoted(value)
 		case strings.HasSuffix(words[0], ":") || strings.Contains(words[0], "=") || slices.Contains(words, "="): // YAML or TOML
 			return false
 		case kind == "children":
-			g.children = append(g.children, words[0])
+			in.addChild(g, words[0])
 		default:
-			vars = in.addHost(g, words[0])
-		}
-		for _, pair := range assignment.FindAllStringSubmatch(line, -1) {
-			vars[pair[1]] = strings.Trim(pair[2], `"'`)
-			valid = valid || strings.HasPrefix(pair[1], "ansible_")
+			in.addHosts(g, words[0], vars)
 		}
 	}
 	return valid
 }
+
+func unquoted(value string) string { return strings.Trim(value, " \t\"'") }
 
 // members returns the hosts of a group and of its children.
 func (in *Inventory) members(name string, visited map[string]bool) (hosts []string) {
@@ -155,70 +161,127 @@ func (in *Inventory) members(name string, visited map[string]bool) (hosts []stri
 	return hosts
 }
 
-// setting returns ansible_NAME or ansible_ssh_NAME of a host.
-func (in *Inventory) setting(host, name string) string {
-	return in.variable(host, "ansible_"+name, "ansible_ssh_"+name)
+// variablesOf merges as Ansible does: a child overrides its parent, of two groups at one level the later name
+// wins, and the host overrides all groups.
+func (in *Inventory) variablesOf(name string) variables {
+	levels := map[*group]int{}
+	var level func(*group) int
+	level = func(g *group) int {
+		if _, known := levels[g]; !known && g.name != "all" {
+			levels[g] = 1
+			for _, parent := range g.parents {
+				levels[g] = max(levels[g], level(parent)+1)
+			}
+		}
+		return levels[g]
+	}
+	for _, g := range in.hosts[name].groups {
+		level(g)
+	}
+	merged := maps.Clone(in.group("all").vars)
+	byLevel := func(a, b *group) int { return cmp.Or(levels[a]-levels[b], strings.Compare(a.name, b.name)) }
+	for _, g := range slices.SortedFunc(maps.Keys(levels), byLevel) {
+		maps.Copy(merged, g.vars)
+	}
+	maps.Copy(merged, in.hosts[name].vars)
+	return merged
 }
 
-// variable returns the first of some variables that a host has, or else one of its groups.
-func (in *Inventory) variable(host string, names ...string) string {
-	of := func(v variables) (value string) {
-		for _, name := range names {
-			value = cmp.Or(value, v[name])
-		}
-		return value
-	}
-	value := of(in.hosts[host])
-	for _, g := range slices.Sorted(maps.Keys(in.groups)) {
-		if value == "" && g != "all" && slices.Contains(in.members(g, map[string]bool{}), host) {
-			value = of(in.groups[g].vars)
-		}
-	}
-	return cmp.Or(value, of(in.group("all").vars))
+// setting returns ansible_ssh_NAME or ansible_NAME, in the order of Ansible's SSH plugin.
+func (v variables) setting(name string) string {
+	return cmp.Or(v["ansible_ssh_"+name], v["ansible_"+name])
 }
 
-// literal matches a value without templates and ranges.
-var literal = regexp.MustCompile(`^([\w:][\w.:-]*)?$`)
+// login is a Login as the file writes it.
+type login struct{ address, user, port, identityFile string }
+
+func (v variables) login(host string) login {
+	return login{cmp.Or(v.setting("host"), host), v.setting("user"), v.setting("port"), v.setting("private_key_file")}
+}
 
 // Login is how Ansible reaches a machine. Only Address is never empty.
-type Login struct{ Address, User, Port string }
+type Login struct {
+	Address, User, IdentityFile string
+	Port                        int
+}
 
 // Host is one etcd host.
 type Host struct {
 	Login
-	Name, InternalAddress, IdentityFile string
+	Name, InternalAddress string
 	// Bastions begins with the one next to the workstation.
 	Bastions []Login
 }
 
-// EtcdHosts returns the hosts of the group etcd or etcd_cluster, or nil if only Ansible can tell.
-func (in *Inventory) EtcdHosts() (hosts []Host) {
+// EtcdHosts returns the hosts of the group etcd or etcd_cluster.
+func (in *Inventory) EtcdHosts() (hosts []Host, err error) {
 	names := in.members("etcd", map[string]bool{})
 	if len(names) == 0 {
 		names = in.members("etcd_cluster", map[string]bool{})
 	}
-	for i, name := range names {
-		if slices.Index(names, name) < i {
+	if len(names) == 0 {
+		return nil, hint.Add(errors.New("no host is in the group etcd or etcd_cluster"), "add that group, or pass the hosts as arguments")
+	}
+	seen, bastion := map[string]bool{}, in.bastionHost()
+	for _, name := range names {
+		if seen[name] {
 			continue
 		}
-		h := Host{
-			Login: in.login(name), Name: cmp.Or(in.variable(name, "etcd_member_name"), name), Bastions: in.bastions(name),
-			InternalAddress: in.variable(name, "etcd_address", "ip", "bind_address"), IdentityFile: in.setting(name, "private_key_file"),
-		}
-		values := []string{h.Name, h.InternalAddress}
-		for _, l := range append([]Login{h.Login}, h.Bastions...) {
-			values = append(values, l.Address, l.User, l.Port)
-		}
-		if slices.ContainsFunc(values, func(v string) bool { return !literal.MatchString(v) }) || strings.Contains(h.IdentityFile, "{{") {
-			return nil
+		seen[name] = true
+		h, err := in.etcdHost(name, bastion)
+		if err != nil {
+			return nil, hint.Add(fmt.Errorf("host %s: %w", name, err), "write the plain value in a copy of the file, or pass the hosts as arguments")
 		}
 		hosts = append(hosts, h)
 	}
-	return hosts
+	return hosts, nil
 }
 
-func (in *Inventory) login(host string) Login {
-	return Login{cmp.Or(in.setting(host, "host"), host), in.setting(host, "user"), in.setting(host, "port")}
+func (in *Inventory) etcdHost(name, bastion string) (Host, error) {
+	v := in.variablesOf(name)
+	h := Host{Name: cmp.Or(v["etcd_member_name"], name), InternalAddress: cmp.Or(v["etcd_address"], v["ip"], v["bind_address"])}
+	arguments := v.setting("common_args") + " " + v.setting("extra_args") + " " + v.setting("args")
+	route := bastionsIn(arguments)
+	if route == nil && bastion != "" && bastion != name {
+		route = []login{in.variablesOf(bastion).login(bastion)}
+	}
+	if err := checkLiteral(h.Name, h.InternalAddress); err != nil {
+		return h, err
+	}
+	var logins []Login
+	for _, l := range append(route, v.login(name)) {
+		if err := checkLiteral(l.address, l.user, l.port, l.identityFile); err != nil {
+			return h, err
+		}
+		port, err := strconv.ParseUint(cmp.Or(l.port, "0"), 10, 16)
+		if err != nil {
+			return h, fmt.Errorf("the port %q is not a number from 1 to 65535", l.port)
+		}
+		logins = append(logins, Login{l.address, l.user, l.identityFile, int(port)})
+	}
+	h.Bastions, h.Login = logins[:len(route)], logins[len(route)]
+	return h, nil
+}
+
+// checkLiteral refuses templates, encrypted values, and the ranges that expand has left.
+func checkLiteral(values ...string) error {
+	for _, value := range values {
+		if strings.ContainsAny(value, "{[$") {
+			return fmt.Errorf("only Ansible can resolve %.60q", value)
+		}
+	}
+	return nil
+}
+
+// bastionHost returns Kubespray's host bastion, or the first host of its group bastion.
+func (in *Inventory) bastionHost() string {
+	if in.hosts["bastion"] != nil {
+		return "bastion"
+	}
+	if names := in.members("bastion", map[string]bool{}); len(names) > 0 {
+		return names[0]
+	}
+	return ""
 }
 
 var (
@@ -226,9 +289,8 @@ var (
 	proxyCommand = regexp.MustCompile(`(?i:ProxyCommand)[= ]["']?ssh\s([^"']+)`)
 )
 
-// bastions reads the arguments for ssh, or else Kubespray's host or group bastion.
-func (in *Inventory) bastions(host string) (route []Login) {
-	arguments := in.setting(host, "common_args") + " " + in.setting(host, "extra_args") + " " + in.setting(host, "args")
+// bastionsIn reads the arguments for ssh.
+func bastionsIn(arguments string) (route []login) {
 	if match := proxyJump.FindStringSubmatch(arguments); match != nil {
 		for jump := range strings.SplitSeq(match[1], ",") {
 			route = append(route, parseLogin(jump))
@@ -238,29 +300,22 @@ func (in *Inventory) bastions(host string) (route []Login) {
 	if match := proxyCommand.FindStringSubmatch(arguments); match != nil {
 		return loginOfSSH(strings.Fields(match[1]))
 	}
-	names := in.members("bastion", map[string]bool{})
-	if in.hosts["bastion"] != nil {
-		names = []string{"bastion"}
-	}
-	if len(names) == 0 || names[0] == host {
-		return nil
-	}
-	return []Login{in.login(names[0])}
+	return nil
 }
 
-func parseLogin(text string) Login {
-	l := Login{Address: text}
-	if user, address, found := strings.Cut(text, "@"); found {
-		l.User, l.Address = user, address
+func parseLogin(text string) login {
+	l := login{address: text}
+	if user, address, found := strings.CutLast(text, "@"); found {
+		l.user, l.address = user, address
 	}
-	if address, port, err := net.SplitHostPort(l.Address); err == nil {
-		l.Address, l.Port = address, port
+	if address, port, err := net.SplitHostPort(l.address); err == nil {
+		l.address, l.port = address, port
 	}
 	return l
 }
 
 // loginOfSSH finds the destination among the arguments of ssh.
-func loginOfSSH(words []string) []Login {
+func loginOfSSH(words []string) []login {
 	flags, destination := map[string]string{}, ""
 	for i := 0; i < len(words); i++ {
 		switch word := words[i]; {
@@ -275,5 +330,5 @@ func loginOfSSH(words []string) []Login {
 		return nil
 	}
 	l := parseLogin(destination)
-	return []Login{{l.Address, cmp.Or(l.User, flags["-l"]), cmp.Or(l.Port, flags["-p"])}}
+	return []login{{l.address, cmp.Or(l.user, flags["-l"]), cmp.Or(l.port, flags["-p"]), flags["-i"]}}
 }

@@ -7,11 +7,9 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
-	"github.com/agext/levenshtein"
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
@@ -43,22 +41,16 @@ func NewBackupCommand(factory *cli.Factory) *cobra.Command {
 		Short:   "save a verified snapshot of the cluster in a local file",
 		Example: "  muster backup\n  muster backup /srv/snapshots --keep 14",
 		Long: `backup saves a snapshot of the cluster in a local file and verifies it. The
-snapshot comes from a member that responds, a follower if possible, and contains
-every write that was acknowledged before. The file appears under its name only
-after its checksum and all its keys have been checked. FILE.json beside it
-describes the content.
+snapshot contains every acknowledged write, in the format of "etcdctl snapshot
+save".
 
-  - DIR: the file is named after the cluster, the time and the revision. Without
-    an argument, the directory is CLUSTER-backups beside the inventory. --keep
-    deletes older snapshots of this cluster, but only unchanged files that backup
-    has created. To create a directory, write it as a path, such as ./snapshots:
-    a single word is taken for a mistyped subcommand.
-  - FILE: a name with an extension that is not a directory. The file must not
-    exist.
+The default DIR is CLUSTER-backups beside the inventory. Write a new DIR as a
+path, such as ./snapshots. A FILE has an extension and must not exist; FILE.json
+describes its content. --keep deletes only unchanged snapshots that backup has
+saved for this cluster.
 
-The format is that of "etcdctl snapshot save". The file contains all secrets of
-the cluster. With backup.recipient in the inventory it is encrypted, whatever its
-name is. Otherwise keep it where only you can read it.`,
+A snapshot contains all Secrets, and is encrypted only if backup.recipient is
+set.`,
 		Args: cobra.MatchAll(refuseUnknownWord, cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd.Context(), args) },
 	}
@@ -69,7 +61,7 @@ name is. Otherwise keep it where only you can read it.`,
 }
 
 // refuseUnknownWord keeps a guessed subcommand from becoming a new directory with all secrets of the cluster.
-func refuseUnknownWord(cmd *cobra.Command, args []string) error {
+func refuseUnknownWord(_ *cobra.Command, args []string) error {
 	if len(args) == 0 || strings.ContainsRune(args[0], filepath.Separator) || filepath.Ext(args[0]) != "" {
 		return nil
 	}
@@ -81,35 +73,7 @@ func refuseUnknownWord(cmd *cobra.Command, args []string) error {
 		return nil
 	}
 	return usage.Error(fmt.Errorf("%q is neither a subcommand of backup nor a directory", word),
-		fmt.Sprintf("did you mean muster %s? To save a snapshot in a new directory, run muster backup %s",
-			nearestCommand(cmd, word), shellword.Join("./"+word)))
-}
-
-// nearestCommand returns what a word after backup stands for, or else the subcommand with the most similar name.
-func nearestCommand(backup *cobra.Command, word string) string {
-	switch word = strings.ToLower(word); word {
-	case "check", "test", "validate":
-		return "backup verify"
-	case "ls", "show", "status", "info":
-		return "backup list"
-	case "log":
-		return "backup history"
-	case "compare":
-		return "backup diff"
-	case "create", "save", "now", "run", "snapshot":
-		return "backup"
-	case "help":
-		return "backup --help"
-	case "restore", "recover":
-		return word
-	}
-	distance := func(c *cobra.Command) int {
-		if strings.HasPrefix(c.Name(), word) {
-			return 0
-		}
-		return levenshtein.Distance(word, c.Name(), nil)
-	}
-	return "backup " + slices.MinFunc(backup.Commands(), func(a, b *cobra.Command) int { return distance(a) - distance(b) }).Name()
+		"to save a snapshot in a new directory, run muster backup "+shellword.Join("./"+word))
 }
 
 func (o *backupOptions) run(ctx context.Context, args []string) error {

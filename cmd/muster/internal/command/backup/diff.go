@@ -40,9 +40,9 @@ func newDiffCommand(factory *cli.Factory) *cobra.Command {
 		Use:     "diff FROM TO",
 		Short:   "show which keys differ between two backups",
 		Example: "  muster backup diff monday.db tuesday.db",
-		Long: `diff compares two backups and prints how many keys were added, changed and deleted. Keys
-of Kubernetes are grouped by resource and namespace. FROM and TO are snapshots, or times
-in the continuous backup such as 2026-12-18T14:05.`,
+		Long: `diff compares two backups and counts the added, changed and deleted keys by
+resource and namespace. FROM and TO are snapshots, or times in the continuous
+backup such as 2026-12-18T14:05.`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return o.run(cmd.Context(), args[0], args[1])

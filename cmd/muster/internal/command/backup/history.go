@@ -46,14 +46,13 @@ func newHistoryCommand(factory *cli.Factory) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "history KEY [LOCATION]",
 		Short: "show when a key was created, changed and deleted",
-		Long: `history lists the changes of one key in the continuous backup, without their values.
-If the key was deleted, it prints the command that restores the state before, also of
-the objects that were deleted with it, as with a namespace or a CustomResourceDefinition.
-If the key was edited, it prints the command that takes the last edit back.
-An object of Kubernetes is "deleting" while it has a deletionTimestamp.
+		Long: `history lists the changes of one key in the continuous backup, without their
+values. It prints the command that reverts the last deletion or edit.
 
-It searches backwards from the newest snapshot, until it has found the last deletion or
-edit. With --since it goes back to the last snapshot before that time.`,
+That command also restores the objects that were deleted with a namespace or a
+CustomResourceDefinition. An object is "deleting" while it has a
+deletionTimestamp. The search ends at the last deletion or edit, or at the last
+snapshot before --since.`,
 		Example: "  muster backup history /registry/namespaces/bank --since \"1d ago\"",
 		Args:    cobra.MaximumNArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -40,13 +40,13 @@ func newListCommand(factory *cli.Factory) *cobra.Command {
 		Use:     "list [LOCATION]",
 		Short:   "list the local snapshots, those on the hosts, and the times in the continuous backup",
 		Example: "  muster backup list",
-		Long: `list prints the snapshots that muster backup has saved beside the inventory, the times
-for which the continuous backup has every state, the snapshots that apply, restore,
-recover and other commands have saved before they changed the cluster, and the scheduled
-snapshots on the hosts, as HOST:PATH. muster restore restores a snapshot by its path, and a
-time with --at. A terminal gets the newest snapshots. -o wide has all, also each one in the
-backup location. In a table the headings go to standard error, so that scripts read only rows.
-A place that cannot be read is named; the exit code is 1 unless that is a host.`,
+		Long: `list prints the snapshots on this workstation and on the hosts, and the recovery
+window of the continuous backup. Pass a path or HOST:PATH to muster restore, or
+a time to its flag --at.
+
+A terminal shows the newest snapshots, and -o wide shows all. Table headings go
+to standard error. The exit code is 1 if a location other than a host is
+unreadable.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd.Context(), args) },
 	}

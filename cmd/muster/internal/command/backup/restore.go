@@ -47,64 +47,28 @@ func NewRestoreCommand(factory *cli.Factory) *cobra.Command {
 	o := &restoreOptions{io: factory.IO, prompt: factory.Prompt, errors: factory.Errors, inventory: factory.Inventory, runner: factory.Runner}
 	cmd := &cobra.Command{
 		Use:   "restore [FILE|LOCATION]",
-		Short: "create the cluster again from a backup, or bring back a namespace or some keys",
-		Long: `restore does one of two different things:
+		Short: "restore the cluster, a namespace or some keys from a backup",
+		Long: `restore recreates the whole cluster from a backup, which loses all later writes.
+With --namespace, --prefix or --key, it restores only those keys while the
+cluster runs.
 
-  THE WHOLE CLUSTER  without the flags below. All members stop, and all writes since
-                     the backup are lost.
-  A PART             with --namespace, --prefix, --key or --undo. The cluster keeps
-                     running, and only the listed keys change.
+The source is a snapshot (FILE or HOST:PATH), a backup location, or by default
+the continuous backup of the inventory.
 
-THE WHOLE CLUSTER
+A full restore works even if no host has data. Otherwise it shows what will be
+lost and asks for the cluster name; scripts pass --yes-lose-writes CLUSTER. It
+keeps the old data on the hosts and prints the rollback command. On other hosts,
+it creates a copy (--copy) or a replacement. Restart the controller managers
+that the inventory does not list, or Services keep their old endpoints.
 
-restore creates the cluster again, on every host of the inventory, from a snapshot
-by muster backup or "etcdctl snapshot save". It works even if no member runs and no
-host has data. Everything written since the snapshot is lost. HOST:PATH names a
-scheduled snapshot on a host, as muster backup list shows it.
+To resume an interrupted restore, run it again. --abort rolls it back until the
+new members have reached a quorum.
 
-Instead of a file, restore can use the continuous backup: that of the inventory without
-an argument, or another one by its place (s3://BUCKET/PREFIX or a directory). --at
-selects the state at a time. If several histories could be meant, for example after
-the cluster was created again, restore lists them and asks; scripts pass --history.
+A partial restore lists the missing keys, asks, creates them, and prints the
+undo command. It skips keys with a lease and writes that would damage
+Kubernetes.
 
-If a host has data, restore shows what will be lost, and asks for the
-name of the cluster (scripts: --yes-lose-writes CLUSTER). Each host builds the new database
-beside its running member. Then restore stops all members, moves their data aside and
-starts a cluster with a new cluster ID. Afterwards it saves the replaced state as a
-snapshot, and prints the command that returns to it. The old data stays on the
-hosts, in a directory with the suffix .before-restore- and the time. Delete it when you
-no longer need it.
-
-If a run failed or was killed, muster status names the next command. The same command, or restore
-without an argument, resumes with the same state. Until the new members have had a quorum,
-restore --abort gives it up instead: the old cluster comes back with all its writes.
-
-On other hosts than those of the cluster, restore makes a copy if it sees the original
-serve. Otherwise it asks "copy, or replacement?"; scripts pass --copy, or
---yes-lose-writes CLUSTER for a replacement. The question also lists every other risk,
-such as a newer backup (--accept-risk CODE) or another server (--yes-outage CLUSTER).
-
-Kubernetes: restore restarts the kube-apiservers, controller managers and schedulers
-on the controllers of a stacked cluster, and on the machines in kubernetes.apiservers.
-Restart other controller managers yourself, or Services keep their old endpoints.
-
-Revisions: clients, such as a kube-apiserver and its watchers, may have seen
-revisions that are not in the snapshot. Therefore the new cluster starts 1000000000
-above the highest revision that members, hosts, backups or the state file know of,
-and its history starts there. Clients then read everything again.
-The margin is enough for 1500 writes per second for a week. With
---bump-revision N the cluster starts at the revision of the snapshot plus N. With 0,
-the revisions after the snapshot are used again for other writes.
-
-A PART
-
-restore lists what it will write and asks; scripts pass --yes. It creates the keys that
-are missing. With --overwrite it also resets the keys that have changed. It leaves out
-keys with a lease, objects that were created again, and other writes that would harm
-Kubernetes. If it cannot verify that a key is harmless, it changes nothing; see
---unverified. It prints the command that undoes it. If a run was interrupted, run it
-again. With a continuous backup, muster backup history KEY prints the command for a
-deleted key.`,
+docs/restore.md and docs/rules-restore.md explain the details.`,
 		Example: `  muster restore prod.db
   muster restore --at 2026-12-18T14:05 --namespace bank
   muster restore prod.db --prefix /registry/secrets/bank/`,
@@ -116,13 +80,13 @@ deleted key.`,
 		"restore the state of the continuous backup at this time, such as 2026-12-18T14:05 or \"10m ago\" (default the newest)")
 	f.StringVar(&o.source.History, "history", "", cli.HistoryUsage)
 	f.StringVar(&o.source.Identity, "identity", "", cli.IdentityUsage)
-	o.flags.AddLose(f, "that the writes since the snapshot are lost, and that new hosts replace it")
+	o.flags.AddLose(f, "accept the loss of all writes since the backup, and a replacement on new hosts")
 	o.flags.AddOutage(f, cli.OtherServerUsage)
 	o.flags.AddRisks(f)
 	f.BoolVar(&o.makesCopy, "copy", false, cli.CopyUsage)
 	f.Int64Var(&o.bump, "bump-revision", cli.DefaultBump,
 		"number to add to the revision of the snapshot; without the flag, the default is added to the highest known revision")
-	f.BoolVar(&o.abort, "abort", false, "give up an interrupted restore or recovery, and bring the old cluster back")
+	f.BoolVar(&o.abort, "abort", false, "roll back an interrupted restore or recovery")
 	f.BoolVar(&o.newCA, "new-ca", false, cli.NewCAUsage)
 	f.StringVar(&o.flags.BinaryDir, "binary-dir", "", "install musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
 	f.IntVar(&o.flags.Concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")

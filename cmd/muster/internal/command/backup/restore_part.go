@@ -40,14 +40,14 @@ type partFlags struct {
 }
 
 func (p *partFlags) addTo(f *pflag.FlagSet) {
-	f.StringArrayVar(&p.Namespaces, "namespace", nil, "restore only this namespace of Kubernetes, while the cluster runs; can be repeated")
+	f.StringArrayVar(&p.Namespaces, "namespace", nil, "restore only this Kubernetes namespace, while the cluster runs; can be repeated")
 	f.StringArrayVar(&p.Prefixes, "prefix", nil, "restore only the keys with this prefix, while the cluster runs; can be repeated")
 	f.StringArrayVar(&p.Keys, "key", nil, "restore only this key, while the cluster runs; can be repeated")
 	f.BoolVar(&p.Overwrite, "overwrite", false, "partial restore: also reset the keys that have changed")
 	f.BoolVarP(&p.yes, "yes", "y", false, "skip the confirmation of a partial restore, or of a repeated drill")
 	f.StringVar(&p.EtcdPrefix, "etcd-prefix", "", "partial restore: "+cli.EtcdPrefixUsage)
 	f.BoolVar(&p.Dependents, "dependents", false, "partial restore: also restore the objects that the selected ones own")
-	f.StringVar(&p.Unverified, "unverified", partial.Refuse, "partial restore: refuse, skip or write the keys that may damage the cluster")
+	f.StringVar(&p.Unverified, "unverified", partial.Refuse, "partial restore: refuse, skip or write the keys that may damage Kubernetes")
 	f.StringVar(&p.undo, "undo", "", "undo the partial restore that has printed this file")
 }
 

@@ -38,22 +38,16 @@ func newVerifyCommand(factory *cli.Factory) *cobra.Command {
 		Use:     "verify [FILE|LOCATION]",
 		Short:   "restore a backup on this machine, and compare it with the cluster",
 		Example: "  muster backup verify\n  muster backup verify prod.db",
-		Long: `verify restores a backup to a simulated host on this machine, and compares the hash of
-all keys with that of the cluster at the same revision. Without an argument it takes the
-newest state in the backup location, or else the newest snapshot of the present history,
-beside the inventory or on a host. The cluster is only read.
-The exit code is 1 if the keys differ, or if the continuous backup is
-late, has a gap or cannot be compared. A file is also verified when no member answers; the
-output then says that the keys were not compared. verify says how old the backup is, and
-keeps only its newest copy of the data beside the inventory.
+		Long: `verify restores a backup on this machine and compares the hash of its keys with
+the cluster at the same revision. It only reads the cluster.
 
-With --identity, verify warns of the snapshots in the location that this key cannot decrypt.
+The default is the newest state in the backup location, or else the newest
+snapshot of the current timeline. verify warns of snapshots that --identity
+cannot decrypt, and of missing encryption keys and KMS providers of Kubernetes.
 
-If Kubernetes has encrypted values, verify decrypts them with the keys that apply has saved
-(kubernetes.saveKeys). It warns of each key or KMS provider that is missing.
-
-macOS has no simulated hosts. There verify loads the backup with the storage library of
-etcd instead, and compares the hash in the same way.`,
+The exit code is 1 if the keys differ, or if the continuous backup is late, has
+a gap or cannot be compared. A file is verified without the comparison if no
+member is reachable. On macOS, etcd's storage library loads the backup.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd.Context(), args) },
 	}

@@ -21,19 +21,14 @@ import (
 func NewCertsCommand(factory *cli.Factory) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "certs",
-		Short:   "check, renew, replace and export certificates",
+		Short:   "check, renew and export certificates, and rotate the CA",
 		Example: "  muster certs check",
 		Long: `certs manages the certificates of a cluster. They are stored in the certificate
-directory (pki.dir in the inventory) together with the CA key, which muster never
-copies to a host.
+directory (pki.dir) with the CA key, which muster never copies to a host.
 
-If the CA key is encrypted, muster decrypts it only to sign certificates. It asks
-for the passphrase on the terminal or reads it from MUSTER_CA_PASSPHRASE. It
-reads an age identity from the file in --ca-identity or MUSTER_CA_IDENTITY.
-
-With pki.recipients in the inventory all keys are encrypted. muster decrypts them
-with that identity, which can also be a private SSH key, or else with your keys
-in ~/.ssh.`,
+muster decrypts an encrypted CA key only to sign. It asks for the passphrase, or
+reads MUSTER_CA_PASSPHRASE or the identity in --ca-identity. With pki.recipients
+all keys are encrypted, and muster also tries your keys in ~/.ssh.`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}

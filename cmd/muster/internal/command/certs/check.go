@@ -35,10 +35,12 @@ func newCheckCommand(factory *cli.Factory) *cobra.Command {
 		Use:     "check",
 		Short:   "check every certificate in the certificate directory, on the hosts and in use",
 		Example: "  muster certs check",
-		Long: `check inspects every certificate in the certificate directory, on the hosts,
-and as served on every port of every member. It prints all problems. -o wide, or
-a pipe, adds the subject, the issuer and the expiry date of each certificate. It
-changes nothing. The exit code is 1 if there is a problem.`,
+		Long: `check inspects every certificate in the certificate directory, on the hosts, and
+as served on every port. It changes nothing, and exits with 1 if it finds a
+problem.
+
+-o wide, or a pipe, adds the subject, issuer and expiry date of each
+certificate.`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context()) },
 	}

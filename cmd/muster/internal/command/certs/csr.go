@@ -34,14 +34,12 @@ func newCSRCommand(factory *cli.Factory) *cobra.Command {
 		Use:     "csr",
 		Short:   "write certificate signing requests for your own CA",
 		Example: "  muster certs csr --all",
-		Long: `csr writes certificate requests for a cluster whose CA is not managed by muster
-(external: true under pki: in the inventory). It writes a request (.csr) beside
-every certificate that is missing or does not fit, and a private key if there is
-none. Then:
+		Long: `csr writes certificate signing requests for an external CA (pki.external). Each
+missing or unsuitable certificate gets a .csr file, and a private key if it has
+none.
 
   1. Have the requests signed.
-  2. Put each certificate (.crt) beside its request, followed by its intermediate
-     CAs, if any.
+  2. Put each .crt, followed by its intermediate CAs, beside its request.
   3. Put the CA certificate into ca.crt.
   4. Run muster apply, which checks and installs the certificates.`,
 		Args: cli.NoArguments,

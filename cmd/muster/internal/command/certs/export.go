@@ -37,20 +37,18 @@ func newExportCommand(factory *cli.Factory) *cobra.Command {
 		Use:     "export DIR|-",
 		Short:   "export the files that a client of the cluster needs",
 		Example: "  muster certs export ./patroni --client patroni",
-		Long: `export writes the CA certificate, a client certificate and its key to a
-directory, or as a tar archive to standard output:
+		Long: `export writes the CA certificate, a client certificate and its key (PKCS#8) to a
+directory. With "-" it writes a tar archive to standard output.
 
     muster certs export --for kube-apiserver DIR   # with kubeadm's file names
     muster certs export --client backup - | ssh host tar -x -C /etc/backup/pki
 
---client creates a certificate for another client, with NAME as its common name.
-It is kept in clients/ of pki.dir, and renewed and replaced with all
-others. The exported files are not: status, certs check and certs renew say when
-to export them again. Keys are written in PKCS#8. export never overwrites a ca.crt
-of another CA.
+muster renews a --client certificate in pki.dir, but not the exported files:
+status says when to export them again. export never overwrites the ca.crt of
+another CA.
 
---for control-plane writes the keys of Kubernetes that apply has saved
-(kubernetes.saveKeys), for a new control plane. DIR must be new or empty.`,
+--for control-plane writes the saved control-plane PKI and encryption keys
+(kubernetes.saveKeys) to a new or empty DIR.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return usage.Error(errors.New("export needs one directory"), "pass a directory, or - for a tar archive on standard output")

@@ -33,12 +33,12 @@ func newEncryptCommand(factory *cli.Factory) *cobra.Command {
 		Use:     "encrypt-key",
 		Short:   "encrypt the CA key in the certificate directory",
 		Example: "  muster certs encrypt-key --passphrase",
-		Long: `encrypt-key encrypts the CA key in pki.dir with age: for recipients
-("age1...", as printed by age-keygen), or with a passphrase. It asks for the
-passphrase twice on the terminal, or reads it from MUSTER_CA_NEW_PASSPHRASE. If
-the key is already encrypted, it is encrypted again. The key of a new CA that
-rotate-ca creates is encrypted in the same way, and so are the keys of Kubernetes
-that apply saves.`,
+		Long: `encrypt-key encrypts the CA key with age, for recipients ("age1...") or with a
+passphrase. The keys of later CAs and the saved control-plane keys are encrypted
+in the same way.
+
+It asks for the passphrase, or reads MUSTER_CA_NEW_PASSPHRASE. A key that is
+already encrypted is encrypted again.`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if o.passphrase == (len(o.recipients) > 0) {
@@ -60,10 +60,10 @@ func newDecryptCommand(factory *cli.Factory) *cobra.Command {
 		Use:     "decrypt-key",
 		Short:   "remove the encryption of the CA key",
 		Example: "  muster certs decrypt-key",
-		Long: `decrypt-key removes the encryption of the CA key and of the saved keys of
-Kubernetes. If the keys are encrypted for pki.recipients, remove that list from
-the inventory first: all keys are then stored without encryption, and git
-ignores them.`,
+		Long: `decrypt-key stores the CA key and the saved control-plane keys without
+encryption. If the inventory sets pki.recipients, remove that list first.
+
+All keys are then unencrypted, and git ignores them.`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return o.run(cmd.Context(), func(ctx context.Context, s *pki.Store) error { return s.DecryptKey(ctx) }, "the CA key is not encrypted")

@@ -31,11 +31,11 @@ func newRecoverCommand(factory *cli.Factory) *cobra.Command {
 		Use:     "recover",
 		Short:   "restore a lost or outdated certificate directory from the hosts",
 		Example: "  muster certs recover",
-		Long: `recover copies the certificates and keys that are missing in the certificate
-directory from the hosts, and those that another checkout has renewed. If that
-checkout has rotated the CA and is lost, the directory catches up with the hosts.
-recover keeps the records of exports, and changes no host. It does not copy the
-CA key: if that is lost, muster certs rotate-ca replaces the CA without downtime.`,
+		Long: `recover copies missing or outdated certificates and keys from the hosts to the
+certificate directory. It changes no host, and keeps the records of exports.
+
+It also catches up with a CA rotation from a lost checkout. It cannot recover
+the CA key: if that key is lost, run muster certs rotate-ca.`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context()) },
 	}

@@ -36,27 +36,19 @@ func newRenewCommand(factory *cli.Factory) *cobra.Command {
 		Use:     "renew",
 		Short:   "renew certificates without downtime",
 		Example: "  muster certs renew\n  muster certs renew --all",
-		Long: `renew replaces certificates that have less than a third of their lifetime left,
-or those selected with --all or --within. It works host by host: it installs the
-new certificates and verifies with a TLS handshake on every port that the member
-serves them before it continues with the next host.
+		Long: `renew replaces the certificates with less than a third of their lifetime left,
+or those that --all or --within selects. It works host by host, and verifies
+each port with a TLS handshake.
 
-musterd reloads certificates without a restart. A server that does not is
-restarted while the others keep the quorum.
+A server that cannot reload certificates is restarted while the others keep the
+quorum. With kubernetes.renewCertificates, renew also renews kubeadm's
+certificates and restarts the control plane node by node. Certificates keep
+their names until apply or --all. renew warns when an exported certificate is
+due for renewal.
 
-With kubernetes.renewCertificates, renew also renews the certificates of kubeadm,
-and restarts the control plane one node at a time.
-
-With nothing due, renew only looks. The certificates keep their names until muster
-apply, or --all, gives them those of the inventory.
-
-renew then prints each problem and warning of muster status, with its fix. With
---quiet it prints only those that are still there after --timeout. The exit code is 1
-if the renewal fails, or if there is a problem. With --quiet it is also 1 if the CA or
-the certificate of a client needs a person, or a hook fails.
-
-renew does not reach the files that certs export and monitoring have written. It
-warns when one is due, with the command that writes it again.`,
+The exit code is 1 if the renewal fails or status finds a problem. With --quiet,
+only problems that outlast --timeout count, and so do a failed hook and a CA or
+client certificate that needs a person.`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context()) },
 	}

@@ -53,36 +53,21 @@ func newRotateCommand(factory *cli.Factory) *cobra.Command {
 		Use:     "rotate-ca",
 		Short:   "rotate the CA without downtime",
 		Example: "  muster certs rotate-ca",
-		Long: `rotate-ca replaces the CA in three phases, while the cluster keeps serving:
+		Long: `rotate-ca rotates the CA in three verified phases while the cluster stays
+available. It does not need the old CA key, and resumes an interrupted rotation
+when you run it again.
 
-    trust   every member trusts the new CA in addition to the old one
+    trust   every member trusts the new CA in addition to the old CA
     issue   the new CA issues all certificates again, host by host
-    drop    no member trusts the old CA any more; its certificate is archived
+    drop    no member trusts the old CA; its certificate is archived
 
-Each phase is verified with TLS handshakes on every port of every member, and the
-cluster is verified before and after. If a run stops or is killed, run the same
-command again to resume it.
+muster updates and restarts the kube-apiservers of the inventory. Other clients
+need the new ca.crt and a restart after "trust", and new certificates (muster
+certs export) after "issue".
 
-Other clients, such as a kube-apiserver, need new files between the phases:
-
-    after trust   the ca.crt of the certificate directory, which contains both CAs
-    after issue   certificates of the new CA (muster certs export)
-
-rotate-ca asks before each phase. Use --yes to skip this, or --until to end after a
-phase. It stops before a phase while a client has outdated files from muster certs
-export or muster monitoring. Export them again, or name the client with --prepared.
-
-Hosts that the inventory lists under kubernetes.apiservers,
-and the controllers of a stacked cluster, get the files from muster. A kube-apiserver
-reads ca.crt only when it starts, so muster restarts those after "trust" and after
-"drop", one at a time. Restart all others yourself after "trust". rotate-ca stops
-before a phase that would lock out a kube-apiserver on any machine of the inventory.
-It also stops for a listed machine on which it finds no kube-apiserver, as under k0s.
-Prepare that one yourself, and name its machine with --prepared.
-
-Clusters in one file that share a pki.dir go through each phase together.
-
-The old CA key is not needed: use rotate-ca also if it is lost.`,
+rotate-ca asks before each phase, and stops before it would lock out a client.
+Update that client, or name it with --prepared. Clusters in one file that share
+a pki.dir go through each phase together.`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context()) },
 	}

@@ -39,19 +39,14 @@ type ctlOptions struct {
 func NewCtlCommand(factory *cli.Factory) *cobra.Command {
 	o := &ctlOptions{io: factory.IO, inventory: factory.Inventory, runner: factory.Runner}
 	cmd := &cobra.Command{
-		Use:        "ctl -- COMMAND",
-		SuggestFor: []string{"etcdctl", "client"},
-		Short:      "run the client with the endpoints and certificates of the cluster",
-		Example:    "  muster ctl -- get /registry --prefix --keys-only",
-		Long: `ctl runs musterctl, which has the commands of etcdctl, with the endpoints and the
-client certificate of the cluster:
+		Use:     "ctl -- COMMAND",
+		Short:   "run etcdctl with the endpoints and certificates of the cluster",
+		Example: "  muster ctl -- get /registry --prefix --keys-only",
+		Long: `ctl runs musterctl, which accepts the commands of etcdctl, with the endpoints
+and the client certificate of the cluster. Its exit code is that of musterctl.
 
-    muster ctl -- member list -w table
-    muster ctl -- get --prefix --keys-only /registry/pods
-
-If ctl reaches no client port directly, it connects through SSH. The endpoints
-are then local ports, and --endpoints can name one member. The exit code is that of
-the client.`,
+If no client port is reachable, ctl connects through SSH. The endpoints are then
+local ports, and --endpoints can name one member.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return usage.Error(errors.New("ctl needs a command of the client"), "put it after --: muster ctl -- member list")

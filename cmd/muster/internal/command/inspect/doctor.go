@@ -42,24 +42,20 @@ func NewDoctorCommand(factory *cli.Factory) *cobra.Command {
 		Use:     "doctor",
 		Short:   "find problems with the hosts, their network and the cluster",
 		Example: "  muster doctor",
-		Long: `doctor checks the hosts of the inventory, before or after the installation, and
-reports:
+		Long: `doctor checks the hosts, their network and the cluster, before or after the
+installation. It changes nothing, apart from a temporary copy of musterctl for
+its measurements.
 
-  - everything that muster status finds
-  - ports of members that other hosts cannot reach, and the round-trip times
-  - a network that loses large packets (MTU)
-  - the disk latency (fsync) of each host, and a disk that hangs
+In addition to the checks of muster status, it reports:
+
+  - blocked ports, round-trip times, unsuitable timeouts and MTU problems
+  - fsync latency, hanging or almost full disks, and clock skew
   - the slow periods, elections and restarts of the last day
-  - clocks that differ, and disks that are almost full
   - certificates that expire, belong to another CA, or that nothing renews
   - a configuration with which kubeadm would start its own etcd
-  - members of other clusters, and incomplete installations
-  - timeouts that do not fit the network
-  - data that was moved aside, with the command that deletes it
+  - members of other clusters, incomplete installations, and leftover data
 
-It changes nothing. For its measurements it copies musterctl to a temporary
-directory on hosts that do not have it, and removes it afterwards. The exit code
-is 1 if there is a problem, or a warning about the present state of the cluster.`,
+The exit code is 1 for a problem, or a warning about the current state.`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context()) },
 	}

@@ -54,38 +54,22 @@ func NewExecCommand(factory *cli.Factory) *cobra.Command {
 		fleet: factory.Fleet,
 	}
 	cmd := &cobra.Command{
-		Use:        "exec [HOST...] -- COMMAND",
-		SuggestFor: []string{"ssh", "run"},
-		Short:      "run a command on every host",
-		Example:    "  muster exec -- uptime\n  muster exec --rolling -- reboot",
-		Long: `exec runs a command as root on every host of the inventory, or on the given ones.
-It prints the output as it comes, each line with the name of the host.
-The exit code is 1 if the command fails on any host.
-A machine under kubernetes.apiservers is included only if it is named.
+		Use:     "exec [HOST...] -- COMMAND",
+		Short:   "run a command on every host",
+		Example: "  muster exec -- uptime\n  muster exec --rolling -- reboot",
+		Long: `exec runs a command as root on every controller, or on the named hosts. It
+prefixes each line of output with the host, and exits with 1 if the command
+fails on any host.
 
-Several arguments are a program and its arguments. A single argument is run by
-the shell:
-
-    muster exec -- systemctl is-active musterd
-    muster exec controller-0 -- 'df -h /var/lib | tail -n 1'
+A single argument is run by the shell. A host under kubernetes.apiservers is
+included only if it is named.
 
 exec refuses to reboot or stop a majority, or all kube-apiservers, at once.
---rolling is for a command that reboots the host or restarts its member:
+--rolling takes one host at a time, the leader last, and waits until its member
+has caught up and the kube-apiservers are ready. It stops at the first failure,
+and prints the command for the remaining hosts.
 
-    muster exec --rolling -- 'apt-get update && DEBIAN_FRONTEND=noninteractive apt-get -y --with-new-pkgs ` +
-			`-o Dpkg::Options::=--force-confold -o DPkg::Lock::Timeout=600 upgrade && reboot'
-    muster exec --rolling -- 'dnf -y --refresh upgrade && reboot'
-
-It takes one host at a time, the leader last.
-It begins with a host only while the others keep the quorum and its member would
-start again. It goes on when that member has caught up and the kube-apiservers
-are ready. It also waits for a scheduled reboot, and for the processes and the
-units of systemd-run that the command has left behind. It stops at the first
-failure, and prints the command for the remaining hosts. With --drain it drains
-each node first, and uncordons it when it is ready again, unless it was cordoned before.
-It refuses to take the last kube-apiserver that works, or its last member.
-Clusters of one file with the same pki.dir are taken together. Other clusters follow
-one at a time, and it stops at the first that fails after the command has begun.`,
+docs/hosts.md shows how to patch and reboot the hosts.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dash := cmd.ArgsLenAtDash()
 			if dash < 0 || dash == len(args) {
@@ -102,12 +86,12 @@ one at a time, and it stops at the first that fails after the command has begun.
 	f.BoolVar(&o.exec.AsLogin, "as-login", false, "run the command as the SSH user instead of root")
 	f.BoolVar(&o.exec.raw, "raw", false, "print the standard output without the name of the host; into a file or pipe, byte for byte")
 	f.BoolVar(&o.exec.stdin, "stdin", false, "pass the standard input to the command")
-	f.BoolVar(&o.exec.rolling, "rolling", false, "take one host at a time, and keep the cluster working")
-	f.BoolVar(&o.exec.drain, "drain", false, "with --rolling, drain each node of Kubernetes first, and uncordon it afterwards")
+	f.BoolVar(&o.exec.rolling, "rolling", false, "run on one host at a time, and keep the cluster available")
+	f.BoolVar(&o.exec.drain, "drain", false, "with --rolling, drain each Kubernetes node first, and uncordon it afterwards")
 	f.Var(cli.NewDuration(&o.exec.returnTimeout, provision.DefaultReturnTimeout), "timeout",
 		"with --rolling, how long to wait for a drain, and for a host after the command has ended there")
 	f.BoolVarP(&o.flags.Yes, "yes", "y", false, "accept a pause that cannot be avoided, as with one member or one kube-apiserver")
-	o.flags.AddOutage(f, "that writes or the Kubernetes API fail while the hosts are away")
+	o.flags.AddOutage(f, "accept an outage of etcd or the Kubernetes API")
 	o.flags.AddRisks(f)
 	o.strategy.AddTo(f)
 	f.IntVar(&o.flags.Concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")

@@ -38,13 +38,10 @@ func NewLogsCommand(factory *cli.Factory) *cobra.Command {
 		Use:     "logs [HOST...]",
 		Short:   "print the server logs of all hosts, sorted by time",
 		Example: "  muster logs controller-1 --since 1h",
-		Long: `logs prints the journal of the server's unit on every host, or on the given ones.
-Entries are sorted by time, according to the clocks of the hosts, and start with
-the name of the host. With -o json, messages are as the server wrote them.
+		Long: `logs prints the journal of the server on every host, or on the named hosts. The
+entries are sorted by the clocks of the hosts.
 
-    muster logs --since 1h
-    muster logs controller-0 -n 200
-    muster logs --follow`,
+With -o json, the messages are printed as the server wrote them.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !cmd.Flags().Changed("lines") && o.since != "" {
 				o.logs.Lines = -1

@@ -51,29 +51,20 @@ func NewStatusCommand(factory *cli.Factory) *cobra.Command {
 	}
 	cmd := &cobra.Command{
 		Use:     "status",
-		Short:   "show the status of every member",
+		Short:   "show the health of the cluster and of every member",
 		Example: "  muster status\n  muster status --watch",
-		Long: `status says in its first line whether Kubernetes is down, whether clients can
-write now, and how many more members may fail. On a terminal, the problems follow,
-then one line per member, and last the next command. HEALTH is ok, degraded (it serves, with a warning), failing,
-unknown (it could not be asked), or empty (not added yet).
+		Long: `status shows whether the cluster is healthy, and how many failures it tolerates.
+For each problem it prints the cause and the next command.
 
-status verifies that the members have the same history and the same keys,
-and changes nothing on the hosts. For each problem it prints the cause and the next
-command, and what has changed on the machine since it last worked. The exit code is 1
-unless every member is healthy, all agree, and the backups of the inventory work. It
-is also 1 if no kube-apiserver can write, or Kubernetes has lost its objects.
-VERSION is the release of musterd, or of etcd.
+HEALTH is ok, degraded (available, with a warning), failing, unknown
+(unreachable) or empty (not added yet). The exit code is 1 unless all members
+are healthy and consistent, the backups work, and Kubernetes can write and still
+contains its objects. status changes no host.
 
--o wide adds the IDs and endpoints of the members, the state of raft, and when each
-member has last read all of its values (VERIFIED), and the last five operations
-that have changed the hosts. -o yaml has the same content as -o json.
-
---watch repeats the query, without the kube-apiservers and the keys, until it is
-interrupted. -o html writes a web page with the members, the output of muster top,
-the certificates and the backups. It is a single file that you can send to others;
-it has names of keys, but no values. Both work on one cluster; otherwise the
-inventory can have several.`,
+-o wide adds IDs, endpoints, the raft state, when each member last read all its
+values (VERIFIED), and the last five operations. -o html writes a self-contained
+page with key names but no values. --watch skips the kube-apiservers and the
+keys. Both take one cluster.`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context()) },
 	}
@@ -81,7 +72,7 @@ inventory can have several.`,
 	cmd.Flags().BoolVarP(&o.watch, "watch", "w", false, "repeat the query until interrupted")
 	cmd.Flags().Var(cli.NewDuration(&o.interval, 2*time.Second), "interval", "with --watch, time between two queries")
 	cmd.Flags().StringVar(&o.flags.EtcdPrefix, "etcd-prefix", "", cli.EtcdPrefixUsage)
-	cmd.Flags().BoolVar(&o.newKubernetes, "accept-new-kubernetes", false, "accept that the former objects of Kubernetes are gone")
+	cmd.Flags().BoolVar(&o.newKubernetes, "accept-new-kubernetes", false, "accept that the former Kubernetes objects are gone")
 	cmd.MarkFlagsMutuallyExclusive("watch", "accept-new-kubernetes")
 	return cmd
 }
@@ -120,7 +111,7 @@ func (o *statusOptions) status(ctx context.Context) error {
 	} else {
 		err = o.io.Print.Document(status, func(w io.Writer) {
 			if missing == nil {
-				o.printStatus(w, *status)
+				o.printStatus(w, cluster, *status)
 			} else {
 				view.PrintProblems(w, provision.Status{Findings: slices.DeleteFunc(slices.Clone(status.Findings),
 					func(f provision.Finding) bool { return f.Code == "not-installed" })})

@@ -13,10 +13,11 @@ import (
 	"muster/cmd/muster/internal/ui/textfmt"
 	"muster/cmd/muster/internal/ui/view"
 	"muster/provision"
+	"muster/provision/inventory"
 )
 
 // printBriefStatus is the status for a terminal, whose last lines stay on the screen.
-func printBriefStatus(w io.Writer, s provision.Status) {
+func printBriefStatus(w io.Writer, cluster *inventory.Cluster, s provision.Status) {
 	printVerdict(w, s)
 	s.Findings = slices.Clone(s.Findings)
 	for i, f := range s.Findings {
@@ -43,6 +44,7 @@ func printBriefStatus(w io.Writer, s provision.Status) {
 	if len(servers) > 0 {
 		fmt.Fprintln(w, "kube-apiserver: "+strings.Join(servers, ", "))
 	}
+	printServer(w, cluster, s)
 	printRelaysAndBackup(w, s)
 	printEmergencyPage(w, s)
 	printNext(w, s.Findings)

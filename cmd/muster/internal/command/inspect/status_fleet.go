@@ -43,8 +43,8 @@ func (o *statusOptions) statusFleet(ctx context.Context, clusters []*inventory.C
 		all[len(clusters)+i] = provision.Status{Cluster: name, Members: []provision.MemberStatus{}, Problem: "the inventory is invalid"}
 	}
 	if err := o.io.Print.Document(all, func(w io.Writer) {
-		for _, s := range all[:len(clusters)] {
-			o.printStatus(w, s)
+		for i, s := range all[:len(clusters)] {
+			o.printStatus(w, clusters[i], s)
 			fmt.Fprintln(w)
 		}
 		for _, s := range all {

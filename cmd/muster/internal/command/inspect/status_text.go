@@ -15,11 +15,12 @@ import (
 	"muster/cmd/muster/internal/ui/textfmt"
 	"muster/cmd/muster/internal/ui/view"
 	"muster/provision"
+	"muster/provision/inventory"
 )
 
-func (o *statusOptions) printStatus(w io.Writer, s provision.Status) {
+func (o *statusOptions) printStatus(w io.Writer, cluster *inventory.Cluster, s provision.Status) {
 	if o.io.Brief(o.io.Out) {
-		printBriefStatus(w, s)
+		printBriefStatus(w, cluster, s)
 		return
 	}
 	printVerdict(w, s)
@@ -37,10 +38,25 @@ func (o *statusOptions) printStatus(w io.Writer, s provision.Status) {
 		printOperations(w, s.Operations)
 	}
 	printUsage(w, s)
+	printServer(w, cluster, s)
 	printRelaysAndBackup(w, s)
 	view.PrintProblems(w, s)
 	printMachineChanges(w, s)
 	printEmergencyPage(w, s)
+}
+
+// printServer says that members run etcd. An unknown release of musterd looks the same, so the inventory must agree.
+func printServer(w io.Writer, cluster *inventory.Cluster, s provision.Status) {
+	var versions []string
+	for _, m := range s.Members {
+		hasBinary := func(h inventory.Host) bool { return h.Name == m.Name && h.Server.Binary != "" }
+		if m.Version != "" && m.ServerRelease == "" && slices.ContainsFunc(cluster.Hosts, hasBinary) {
+			versions = append(versions, m.Version)
+		}
+	}
+	if slices.Sort(versions); len(versions) > 0 {
+		fmt.Fprintln(w, "server: etcd "+strings.Join(slices.Compact(versions), ", "))
+	}
 }
 
 func printRelaysAndBackup(w io.Writer, s provision.Status) {

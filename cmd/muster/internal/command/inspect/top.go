@@ -53,18 +53,13 @@ func NewTopCommand(factory *cli.Factory) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "top [FILE|LOCATION]",
 		Short: "show what fills the database, and what is written most",
-		Long: `top shows keys, live bytes, bytes of old versions and writes per second, by resource
-and by namespace, and the largest and the most frequently written keys. Keys that are
-not of Kubernetes are grouped by their prefix. It also shows the share of the quota,
-and the time until it is full. It changes nothing and never prints values.
+		Long: `top shows keys, bytes and writes per second by resource, namespace or prefix,
+and the time until the quota is full. It changes nothing and never prints
+values.
 
-Without an argument it reads the running cluster of the inventory. It also reads a
-snapshot, a time of the continuous backup (--at), an etcd that a unit or a
-static pod runs (--host), and any other etcd (--endpoints). A note says what
-the source cannot tell.
-
-etcd cannot list the sizes of its keys. From it top
-copies a snapshot to the directory for temporary files (TMPDIR), and deletes it.`,
+It reads the cluster of the inventory, a snapshot, the continuous backup (--at),
+or any etcd (--host, --endpoints). etcd cannot list the sizes of its keys, so
+top copies a temporary snapshot from etcd to TMPDIR.`,
 		Example: `  muster top
   muster top --watch
   muster top --prefix /registry/events/

@@ -33,12 +33,11 @@ func NewImageCommand(factory *cli.Factory) *cobra.Command {
 		Use:     "image FILE",
 		Short:   "write the container image of the server to a file",
 		Example: "  muster image musterd.tar --arch amd64",
-		Long: `image writes the container image of the server to FILE, a tar archive in the OCI
-image layout. The image contains only etcd (which is musterd), etcdctl, etcdutl
-and sh. Its name is derived from its content: the same binaries produce the same
-bytes and the same name.
+		Long: `image writes the container image of musterd to FILE, as an OCI tar archive. The
+same binaries always produce the same bytes and the same image name.
 
-No registry is needed; import the file into the container runtime of a host:
+The image contains only etcd (which is musterd), etcdctl, etcdutl and sh. To
+import it on a host without a registry:
 
     ctr --namespace k8s.io images import FILE`,
 		Args: cobra.ExactArgs(1),

@@ -27,8 +27,10 @@ type kubeadmConfigOptions struct {
 func NewKubeadmCommand(factory *cli.Factory) *cobra.Command {
 	o := &kubeadmConfigOptions{io: factory.IO, inventory: factory.Inventory}
 	cmd := &cobra.Command{
-		Use:     "kubeadm",
-		Short:   "configure kubeadm to use the cluster",
+		Use:   "kubeadm",
+		Short: "configure kubeadm to use the cluster",
+		Long: `kubeadm prints the configuration and the scripts with which kubeadm uses this
+cluster as its etcd. Printing them contacts no host.`,
 		Example: "  muster kubeadm config",
 		Args:    cli.NoArguments,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
@@ -38,28 +40,17 @@ func NewKubeadmCommand(factory *cli.Factory) *cobra.Command {
 		Short:   "print a kubeadm configuration that uses this cluster as etcd",
 		Example: "  muster kubeadm config",
 		Long: `config prints a ClusterConfiguration with which kubeadm uses this cluster as its
-etcd. It only reads the inventory. Add the output to the file for
-kubeadm init --config.
+external etcd. Add the output to the file for kubeadm init --config.
 
-Every control-plane host also needs three files, which
-
-    muster certs export --for kube-apiserver DIR
-
-writes to DIR:
+muster apply installs the client files on the hosts under kubernetes.apiservers.
+For other hosts, run muster certs export --for kube-apiserver DIR, and copy:
 
     ca.crt                            to /etc/kubernetes/pki/etcd
-    apiserver-etcd-client.crt, .key   to /etc/kubernetes/pki, where ca.crt is the
-                                      Kubernetes CA
+    apiserver-etcd-client.crt, .key   to /etc/kubernetes/pki
 
-If the inventory lists the control-plane hosts under kubernetes.apiservers, muster
-apply copies the files there.
-
-The inventory can have more clusters with the same pki.dir, each for some
-resources (kubernetes: {resources: [events]}). config then also configures them
-in the kube-apiserver.
-
-A stacked cluster is an external etcd to kubeadm, too, at 127.0.0.1. kubeadm then
-leaves the static pod of the member alone.`,
+The output includes the clusters that share pki.dir and set
+kubernetes.resources. A stacked cluster is an external etcd at 127.0.0.1, so
+kubeadm leaves its static pod alone.`,
 		Args: cli.NoArguments,
 		RunE: func(*cobra.Command, []string) error { return o.run() },
 	}

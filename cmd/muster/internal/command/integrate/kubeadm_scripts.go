@@ -119,8 +119,8 @@ func newScriptCommand(factory *cli.Factory, script scriptWriter, use, purpose, d
 		Use:     use,
 		Example: "  muster kubeadm " + example.Replace(use) + " >steps.sh",
 		Short:   "print the commands that " + purpose,
-		Long: "The output is a shell script with the commands that " + purpose +
-			".\nRead it, and run it where you run muster. Printing it contacts no host.\n\n" + details,
+		Long: "This prints a shell script with the commands that " + purpose +
+			",\nand contacts no host. Read the script, and run it where you run muster.\n\n" + details,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return usage.Error(fmt.Errorf("kubeadm %s needs one argument", cmd.Name()), "run muster kubeadm "+use)

@@ -56,30 +56,18 @@ func NewMonitoringCommand(factory *cli.Factory) *cobra.Command {
 		Use:     "monitoring DIR",
 		Short:   "write targets and alert rules for Prometheus, and a Grafana dashboard",
 		Example: "  muster monitoring ./monitoring",
-		Long: `monitoring writes these files to DIR:
+		Long: `monitoring writes the scrape targets, alert rules and client certificate for
+Prometheus, and a Grafana dashboard. Copy DIR to /etc/prometheus/muster, and
+import dashboard.json into Grafana.
 
-    add-to-prometheus.yml    what you add to the configuration of your server, once
-    muster-targets.json      the members of the clusters in the inventory
-    alerts.yml               alerts for quorum, leader, disks, quota, certificates, backups
-    CLUSTER/                 the CA certificate, and a client certificate for Prometheus
-    dashboard.json           a dashboard for Grafana
-    prometheus-operator.yml  the targets, alerts and dashboard as Kubernetes manifests
+Add add-to-prometheus.yml to the configuration of Prometheus once. Run the
+command and copy DIR again when the members or the backup times change, or the
+certificate is due for renewal. It keeps the files that you have edited, and
+writes nothing if another file has one of its names.
 
-Copy the directory to /etc/prometheus/muster on the Prometheus server, and
-import dashboard.json into Grafana. Run the command and copy the files again after you
-have changed the members or the times of backups, and when status or certs renew says
-that its certificate is due.
-
-With the Prometheus Operator, apply prometheus-operator.yml instead. It contains no key:
-create the Secret muster-CLUSTER from the files in CLUSTER/. docs/monitoring.md lists the
-commands, and the settings for kube-prometheus-stack.
-
-It replaces only files that are as muster has written them. It keeps those that you
-have changed. If another file of yours has one of these names, it writes nothing.
-
-The key of Prometheus gives access to metrics and health only. etcd cannot restrict a
-key, so with etcd Prometheus gets none, and reads the metrics port. That needs
-server.metricsAddress, which the command offers to write to the inventory.`,
+The certificate gives access only to metrics and health. etcd cannot restrict a
+certificate, so with etcd Prometheus reads the metrics port
+(server.metricsAddress).`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return usage.Error(errors.New("monitoring needs one directory"), "pass a directory to write to")

@@ -42,22 +42,17 @@ func NewHealCommand(factory *cli.Factory) *cobra.Command {
 		Use:     "heal",
 		Short:   "replace damaged members and renew certificates without asking",
 		Example: "  muster heal --quiet",
-		Long: `heal repairs what needs no decision of a person:
+		Long: `heal replaces corrupted members, renews certificates that are due, and
+defragments etcd members whose file is more than half free. It works without
+asking, on the clusters with heal: true in the inventory.
 
-  - It replaces members whose data is damaged, one at a time and only while the
-    others have a quorum. The damaged data is moved aside, not deleted.
-  - It renews certificates that have less than a third of their lifetime left.
-  - With etcd as the server, it defragments each member whose file is more than half
-    free, one at a time and only while the cluster tolerates a failure.
+It repairs one member at a time, keeps the quorum, and keeps corrupted data as a
+backup. It needs the CA key, so run it beside the certificate directory, from a
+timer or with --every. The hooks of replace and certs run as usual.
 
-heal works on the clusters that have heal: true in the inventory. It needs the CA
-key, which no host has, so run it beside the certificate directory: from a timer, or
-with --every until it is interrupted. The hooks of replace and certs run as usual.
-
-heal makes no other changes. It does not replace a damaged member if the hosts also
-differ from the inventory, or if the same host had a damaged member within the last
-day: it stops then and prints what to do. The exit code is 1 unless every member is
-healthy in the end.`,
+heal replaces no member if the hosts differ from the inventory, or if the same
+host was corrupted within the last day. The exit code is 1 unless every member
+ends up healthy.`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if o.every != 0 && o.every < time.Minute {

@@ -42,27 +42,21 @@ func NewRecoverCommand(factory *cli.Factory) *cobra.Command {
 	o := &recoverOptions{io: factory.IO, prompt: factory.Prompt, inventory: factory.Inventory, runner: factory.Runner}
 	cmd := &cobra.Command{
 		Use:     "recover",
-		Short:   "rebuild a cluster that has lost its quorum for good, from the data of a member",
+		Short:   "rebuild a cluster that has permanently lost its quorum",
 		Example: "  muster recover\n  muster recover --from controller-0",
-		Long: `recover rebuilds the cluster when the majority of its machines is lost for good. First
-enter new machines in the inventory in place of the lost ones, or remove those from it.
+		Long: `recover rebuilds the cluster from the data of a surviving member after the
+permanent loss of the majority. First replace the lost hosts in the inventory,
+or remove them from it.
 
-recover inspects the data on every host, also of stopped members. It selects the most
-complete copy, shows what this copy may lack, and asks for the name of the cluster;
-scripts pass --yes-lose-writes CLUSTER instead. Then it creates the cluster again from
-this copy, on every host of the inventory. All copies stay on the hosts, in directories
-with the suffix .before-restore- and the time.
+It selects the most complete data, shows which writes may be lost, and asks for
+the cluster name; scripts pass --yes-lose-writes CLUSTER. If the timelines
+differ, choose a host with --from. The old data stays on the hosts, and the
+control plane is restarted as by restore. The lost hosts must stay off
+afterwards.
 
-If a run failed or was killed, run recover again to resume it.
-
-If the copies have different histories, choose one with --from. recover refuses to work
-on a cluster that has a quorum, except for such a choice, or for members that still run
-after their files were deleted. If no host has data, restore the last backup with
-muster restore.
-
-recover restarts the Kubernetes control plane as restore does.
-
-The lost machines must stay off afterwards: recover lists them, and the new endpoints.`,
+To resume an interrupted recovery, run it again. recover refuses a cluster with
+a quorum, unless you choose a timeline or its members run on deleted files. If
+no host has data, run muster restore.`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			how := provision.RecoverOptions{From: o.from, BumpRevision: o.bump, NewCA: o.newCA, Copy: o.makesCopy}
@@ -72,7 +66,7 @@ The lost machines must stay off afterwards: recover lists them, and the new endp
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.from, "from", "", "host whose data is used (default the most complete)")
-	o.flags.AddLose(f, "that its newest writes may be lost")
+	o.flags.AddLose(f, "accept that the newest writes may be lost")
 	o.flags.AddOutage(f, cli.OtherServerUsage)
 	o.flags.AddRisks(f)
 	f.BoolVar(&o.makesCopy, "copy", false, "on cloned machines, "+cli.CopyUsage)

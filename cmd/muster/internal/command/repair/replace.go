@@ -28,25 +28,18 @@ func NewReplaceCommand(factory *cli.Factory) *cobra.Command {
 	o := &replaceOptions{inventory: factory.Inventory, applier: apply.New(factory.IO, factory.Prompt, factory.Inventory, factory.Runner)}
 	cmd := &cobra.Command{
 		Use:     "replace HOST...",
-		Short:   "replace the dead members of hosts",
+		Short:   "replace failed members",
 		Example: "  muster replace controller-2",
-		Long: `replace gives a host a new member if its member is dead: the machine was replaced,
-or its data is lost. The machine can have the same address, or a new one that is in
-the inventory. Several hosts can be replaced together. Other hosts with dead members
-are left out.
+		Long: `replace gives a host a new member after the loss of its machine or its data, or
+a CORRUPT alarm. The cluster stays available, and a majority of its members must
+be healthy.
 
-A member whose data differs from that of the others (alarm CORRUPT) is replaced,
-too, and the alarm ends.
+The host can keep its address, or get a new one in the inventory. replace
+removes the failed member, installs the host as apply does, and adds a learner,
+which is promoted when it has caught up. Old data is kept as a backup, and valid
+certificates stay. Healthy members and other failed members are left alone.
 
-replace removes the dead member from the cluster, installs the host, and adds it
-as a learner, which is promoted when it has caught up. Old data on the host is
-moved aside, not deleted. Certificates that are still valid are not renewed.
-Otherwise replace does the same as apply.
-
-The other members keep serving; a majority of them must be healthy. A healthy
-member is not replaced.
-
-You can run replace again at any time; it resumes where it stopped.`,
+To resume an interrupted replacement, run it again.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return usage.Error(errors.New("replace needs the name of a host"), inventories.ListHosts)

@@ -109,45 +109,24 @@ func NewAdoptCommand(factory *cli.Factory) *cobra.Command {
 	o := &adoptOptions{io: factory.IO, prompt: factory.Prompt, errors: factory.Errors, inventory: factory.Inventory, runner: factory.Runner}
 	cmd := &cobra.Command{
 		Use:   "adopt [[user@]address[:port]...]",
-		Short: "take over an existing etcd cluster",
-		Long: `adopt takes over an etcd cluster that systemd units or static pods run. It reads
-the settings from the running processes, and is used in two steps:
+		Short: "migrate an existing etcd cluster to muster",
+		Long: `adopt migrates an etcd cluster that systemd or static pods run. With hosts it
+only inspects them and writes an inventory; without hosts it migrates the
+cluster of that inventory.
 
-    muster adopt HOST...  inspects the hosts, prints what it finds, and writes an
-                          inventory to the file given with --file; changes nothing
-    muster adopt          takes over the cluster in the inventory
+By default the data moves to musterd by snapshot, and writes pause until it is
+verified. With --keep-etcd the cluster keeps etcd and its data, and stays
+available. --rehearse tests the migration on this machine and estimates the
+pause.
 
-With --rehearse, either step changes nothing and writes no inventory. It loads a
-snapshot into musterd on this machine, compares keys and hash with etcd, prints
-size, memory, dropped flags and an estimate of the pause, and deletes the copy.
+The cluster keeps its CA, whose key comes from a host or from --ca-key. An etcd
+without TLS needs --new-ca, and its clients need new URLs and certificates.
+adopt sets etcd.external in kubeadm-config; from then on only muster renews the
+certificates of etcd.
 
-There are two modes:
-
-  - By default, the cluster moves to musterd. Its data is moved by snapshot.
-    Writes are refused from before the final snapshot is taken until all data is
-    verified on the new members; adopt prints how long this took. If kubeadm has
-    installed etcd, the new inventory has topology: stacked, and musterd replaces
-    etcd in the static pod.
-  - With --keep-etcd (server.binary and dataDir in the inventory), the cluster
-    keeps running etcd, with its data and its IDs. Members are taken over one at
-    a time while the others serve.
-
-In both modes the cluster keeps its CA, so clients keep their certificates. The
-CA key is copied from a host, or read from the file given with --ca-key. An etcd
-without TLS needs --new-ca: each client then needs a new URL and certificates.
-
-adopt sets etcd.external in the ConfigMap kubeadm-config, so that kubeadm leaves
-the members alone. From then on only muster renews their certificates.
-
-Nothing is deleted: the old unit is disabled, the manifest of a static pod is
-moved to /etc/kubernetes, and the old data is moved aside or marked, so that etcd
-cannot start with it.
-
-If the new members do not start, the old ones are started again. If a run was
-killed, run adopt again to resume it, or with --undo to roll it back.
-
---undo also works later: it returns the cluster, with everything written since,
-to the old members. Writes are refused until all data is verified on them.`,
+Nothing is deleted, and the old members start again if the new members fail. To
+resume an interrupted migration, run it again. --undo rolls it back, also later
+and with all writes.`,
 		Example: `  muster adopt --rehearse root@10.240.0.10 root@10.240.0.11 root@10.240.0.12
   muster adopt root@10.240.0.10 root@10.240.0.11 root@10.240.0.12
   muster adopt`,
@@ -158,11 +137,11 @@ to the old members. Writes are refused until all data is verified on them.`,
 	f.StringVar(&o.flags.keepEtcd, "keep-etcd", "", "with hosts: keep running etcd, with the binary at this path")
 	f.StringVar(&o.flags.caKey, "ca-key", "", "CA key file, if the key is on no host")
 	f.BoolVar(&o.flags.newCA, "new-ca", false, "create a CA, although each client then needs new certificates")
-	f.BoolVar(&o.flags.dropV2, "drop-v2", false, "move the cluster without its data of the v2 API")
+	f.BoolVar(&o.flags.dropV2, "drop-v2", false, "migrate the cluster without its v2 data")
 	f.StringVar(&o.flags.rootPassword, "root-password-file", "", "file with the password of etcd's user root, if authentication is enabled")
 	f.StringVar(&o.flags.topology, "topology", "", "with hosts: external or stacked (default stacked if kubeadm runs etcd, else external)")
-	f.BoolVar(&o.flags.rehearse, "rehearse", false, "try the move with a copy on this machine, and change nothing")
-	f.BoolVar(&o.flags.undo, "undo", false, "return the cluster to its old members")
+	f.BoolVar(&o.flags.rehearse, "rehearse", false, "test the migration with a copy on this machine, and change nothing")
+	f.BoolVar(&o.flags.undo, "undo", false, "roll the migration back to the old members")
 	f.StringVar(&o.flags.BinaryDir, "binary-dir", "", "install musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
 	f.IntVar(&o.flags.Concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to work on in parallel")
 	o.flags.Timeout.AddTo(f)

@@ -43,43 +43,25 @@ func NewApplyCommand(factory *cli.Factory) *cobra.Command {
 		applier: apply.New(factory.IO, factory.Prompt, factory.Inventory, factory.Runner), plan: newPlanOptions(factory),
 	}
 	cmd := &cobra.Command{
-		Use:        "apply",
-		SuggestFor: []string{"install", "upgrade", "update", "up", "deploy"},
-		Short:      "install or update the cluster as the inventory says, and verify it",
-		Example:    "  muster apply\n  muster apply -f prod.yaml --yes",
-		Long: `apply installs the server and its certificates on every host of the inventory,
-starts the members, and verifies the cluster: every member is healthy, all agree
-on the member list and on one leader, and a value written through one member can
-be read from all of them.
+		Use:     "apply",
+		Short:   "install, upgrade or scale the cluster to match the inventory",
+		Example: "  muster apply\n  muster apply -f prod.yaml --yes",
+		Long: `apply installs, upgrades and scales the cluster to match the inventory, and then
+verifies that every member is healthy. It shows its plan and asks before it
+changes a host.
 
-It shows its plan and asks for confirmation; -o wide has every change. If the hosts
-change before you confirm, it stops without making changes.
+  - It changes only what differs, and resumes an interrupted run.
+  - New hosts join as learners. Members that the inventory no longer lists are
+    removed, after the kube-apiservers in static pods got the new endpoints.
+  - Members restart one at a time, the leader last. If the first does not
+    start, it is rolled back. The data of a member is never deleted.
+  - A migration from musterd to etcd stops all members (--yes-outage).
+  - An unreachable minority of the hosts is skipped, and the exit code is 1.
+  - If the cluster existed and no host has data, apply stops. Run muster
+    restore, or pass --new-cluster.
 
-You can run apply again at any time. It changes only what differs from the
-inventory, and resumes a run that failed or was killed.
-
-  - New hosts join as learners and are promoted when they have caught up.
-  - Members that are no longer in the inventory are removed from the cluster.
-    If it has only new hosts, the cluster moves to them.
-  - A kube-apiserver in a static pod gets the list of the members before any of
-    them leaves. For one in a systemd unit, apply prints the flag.
-  - Members are restarted one at a time while the others keep the quorum, the
-    leader last. If the first one does not start with the new files, it is
-    rolled back.
-  - Data is never deleted.
-  - A server that cannot use the present data, such as etcd after musterd, needs
-    --yes-outage CLUSTER. All members then stop, and start again with all writes.
-  - A minority of hosts that cannot be reached, or fail a check, is left out. apply
-    makes the changes that cannot cost the quorum, and exits with 1.
-  - If no host has data, but the certificate directory, the state file or the
-    continuous backup shows that the cluster existed, apply stops. So it does if one
-    of them cannot be read. Run muster restore, or pass --new-cluster.
-  - The exit code is 1 if status would report a problem afterwards.
-
-An inventory can have several clusters, one per YAML document, and --file can be
-a directory or be repeated. apply changes one cluster at a time, in the order of
-the files or of --cluster, and stops at the first that fails after its change has
-begun. The same command then finishes the rest.`,
+The exit code is 1 if status would report a problem. Several clusters are
+changed one at a time, until the first failure.`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context()) },
 	}

@@ -54,12 +54,9 @@ func NewDemoCommand(factory *cli.Factory) *cobra.Command {
 		Use:     "demo",
 		Short:   "try muster with a complete cluster on this machine",
 		Example: "  muster demo --once",
-		Long: `demo installs a cluster on simulated hosts, which are SSH servers in this process
-with their own files and units. It runs the same steps as muster apply, shows the
-members, writes a value and reads it back.
-
-The cluster runs until Ctrl-C; then demo removes all its files. It changes nothing
-else on this machine and does not need root.`,
+		Long: `demo installs a cluster on simulated hosts with the steps of muster apply, and
+writes and reads a key. It needs no root, and removes all its files when you
+press Ctrl-C.`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context()) },
 	}

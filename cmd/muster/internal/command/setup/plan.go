@@ -41,19 +41,13 @@ func NewPlanCommand(factory *cli.Factory) *cobra.Command {
 		Use:     "plan",
 		Short:   "show what apply would change, without changing anything",
 		Example: "  muster plan\n  muster plan -o wide",
-		Long: `plan compares every host with the inventory and prints what apply would change:
-accounts, directories, binaries, certificates, files, the systemd unit and its
-flags, and the members of the cluster.
+		Long: `plan compares every host with the inventory and prints the drift that apply
+would correct. It copies no file, takes no lock and creates no certificate.
 
-On a terminal it sums up what new hosts get; -o wide lists every change.
+On a terminal it summarizes new hosts; -o wide lists every change. Several
+clusters share one fingerprint.
 
-It is read-only: it copies no file to a host, not even temporarily, takes no
-lock and creates no certificate.
-
-With several clusters it prints every plan, and one fingerprint for all of them.
-If a plan fails, the exit code is 1.
-
-exit codes: 0 nothing to do, 2 changes to make, 1 the plan failed or leaves out a host`,
+exit codes: 0 nothing to do, 2 changes to make, 1 failed or skipped a host`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context()) },
 	}
@@ -61,7 +55,7 @@ exit codes: 0 nothing to do, 2 changes to make, 1 the plan failed or leaves out 
 	f.StringVar(&o.flags.BinaryDir, "binary-dir", "", "compare with musterd-linux-ARCH and musterctl-linux-ARCH from this directory")
 	f.IntVar(&o.flags.Concurrency, "concurrency", provision.DefaultConcurrency, "number of hosts to read in parallel")
 	f.BoolVar(&o.flags.NewCluster, "new-cluster", false, newClusterUsage)
-	o.flags.AddOutage(f, "a migration to another server, which plan refuses otherwise")
+	o.flags.AddOutage(f, "plan a migration between etcd and musterd, which is refused otherwise")
 	o.flags.AddLose(f, operation.NothingMore)
 	f.BoolVar(&o.flags.Downgrade, "allow-downgrade", false, cli.DowngradeUsage)
 	return cmd

@@ -28,14 +28,9 @@ func NewPracticeCommand(factory *cli.Factory) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "practice --dir DIR",
 		Short: "run simulated hosts until interrupted",
-		Long: `practice starts simulated hosts: SSH servers in this process, on loopback
-addresses, each with its own files and units below DIR. It prints the path of an
-inventory of them, for use in another terminal:
-
-    muster apply --file DIR/inventory.yaml
-
-When started again with the same DIR, the hosts still have what was installed on
-them.`,
+		Long: `practice starts simulated hosts below DIR, and prints the path of their
+inventory for another terminal. The hosts keep their installation when you start
+them again with the same DIR.`,
 		Hidden: true,
 		Args:   cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -33,12 +33,12 @@ func NewTrustCommand(factory *cli.Factory) *cobra.Command {
 		Use:     "trust",
 		Short:   "add the SSH host keys of new hosts to the inventory",
 		Example: "  muster trust",
-		Long: `trust connects to every host, without logging in, and lists the host keys that are
-neither in the inventory nor in known_hosts. After your confirmation it writes them
-into the inventory as hostKey. Everything else in the file stays as it is.
+		Long: `trust lists the SSH host keys that are neither in the inventory nor in
+known_hosts, without logging in. After your confirmation it adds them to the
+inventory as hostKey.
 
-Compare the fingerprints on the console of each host before you confirm. trust never
-replaces a key that is already known: a changed key is an error.`,
+Compare the fingerprints on the console of each host first. trust never replaces
+a known key: a changed key is an error.`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context()) },
 	}

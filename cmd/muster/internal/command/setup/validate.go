@@ -29,8 +29,8 @@ func NewValidateCommand(factory *cli.Factory) *cobra.Command {
 		Use:     "validate",
 		Short:   "check an inventory without contacting any host",
 		Example: "  muster validate -f prod.yaml",
-		Long: `validate reads the inventory and reports all problems with their line and column.
-It contacts no host.`,
+		Long: `validate reads the inventory and reports all problems with their line and
+column. It contacts no host.`,
 		Args: cli.NoArguments,
 		RunE: func(*cobra.Command, []string) error { return o.run() },
 	}

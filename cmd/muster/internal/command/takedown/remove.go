@@ -36,17 +36,16 @@ func NewRemoveCommand(factory *cli.Factory) *cobra.Command {
 	o := &removeOptions{io: factory.IO, prompt: factory.Prompt, inventory: factory.Inventory, runner: factory.Runner}
 	cmd := &cobra.Command{
 		Use:     "remove HOST",
-		Short:   "take a host out of the running cluster",
+		Short:   "remove a host from the running cluster",
 		Example: "  muster remove controller-2",
-		Long: `remove transfers the leadership if the member of the host has it, removes the member
-from the cluster, and then removes the server, its unit and its certificates from
-the host. It asks for confirmation; -o wide lists the files. Nothing is changed
-if the other members would lose the quorum, or a kube-apiserver its last member.
-A kube-apiserver in a static pod first gets the list of the other members.
+		Long: `remove takes the member of a host out of the cluster, and uninstalls the server
+and its certificates. It asks first, and refuses if the cluster would lose its
+quorum or a kube-apiserver its last endpoint.
 
-The data and the scheduled snapshots stay on the host unless --data is given. Remove
-the host from the inventory afterwards. Otherwise the next apply refuses to continue, or after --data adds the
-host again as a new member.`,
+It first transfers the leadership, and updates the kube-apiservers in static
+pods. The data and the scheduled snapshots stay unless you pass --data. Delete
+the host from the inventory afterwards: otherwise apply refuses to run, or after
+--data adds the host again.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return usage.Error(errors.New("remove needs the name of one host"), inventories.ListHosts)

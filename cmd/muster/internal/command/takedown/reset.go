@@ -32,25 +32,19 @@ type resetOptions struct {
 func NewResetCommand(factory *cli.Factory) *cobra.Command {
 	o := &resetOptions{io: factory.IO, inventory: factory.Inventory, runner: factory.Runner}
 	cmd := &cobra.Command{
-		Use:        "reset",
-		SuggestFor: []string{"destroy", "uninstall", "delete"},
-		Short:      "remove the cluster from its hosts; keep the data unless --data is given",
-		Example:    "  muster reset -f lab.yaml --data",
-		Long: `reset stops the members and removes the server, its unit and its certificates from
-every host of the inventory. It asks for confirmation; -o wide lists the files.
+		Use:     "reset",
+		Short:   "uninstall the cluster; keep the data unless --data is given",
+		Example: "  muster reset -f lab.yaml --data",
+		Long: `reset stops all members and uninstalls the server and its certificates from
+every host, after a confirmation. The data stays unless you pass --data, so
+apply can start the cluster again.
 
-The data of the members stays on the hosts, and apply can start the cluster from
-it again. With --data, reset stops the members, saves a snapshot with all their writes,
-and deletes the data, with the copies that operations have left. If it cannot save the
-snapshot, it deletes nothing. A copy that no client has written to needs no snapshot.
+--data first saves a final snapshot, and deletes nothing if that fails. It
+deletes scheduled snapshots only of a copy, or on the former hosts of a cluster.
+The certificate directory is always kept.
 
-reset refuses to take the quorum from a cluster that has members on other hosts.
-Take single hosts out with muster remove.
-
-With --data, reset deletes the scheduled snapshots of a copy, and those on the former
-hosts of a cluster that continues elsewhere. Otherwise they stay: reset names them,
-and the command that deletes them.
-The CA and the certificates in the certificate directory are always kept.`,
+reset refuses to take the quorum from members on other hosts. To decommission
+one host, run muster remove.`,
 		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd.Context()) },
 	}

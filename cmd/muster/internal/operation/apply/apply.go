@@ -45,9 +45,9 @@ func (a *Applier) Run(ctx context.Context, flags operation.Flags, cluster *inven
 	o := a.runner.Options(ctx, flags, d)
 	strict := len(replaced) == 0 && !flags.AllowProblems // a replacement is one step of a repair
 	o.AskKubernetes, o.AwaitHealth = true, strict
-	isNew := false
+	isNew, moves := false, false
 	o.Approved, o.Show = flags.Approved, func(p *plan.Plan) {
-		isNew = isNew || view.CreatesCluster(cluster, p)
+		isNew, moves = isNew || view.CreatesCluster(cluster, p), moves || changesURLs(p)
 		if !flags.Asks() && !p.Empty() && !a.io.Live() { // a prompt has shown the plan, and a live display replaces it
 			_ = a.io.Print.Notice(view.NewPlanEvent(p), func(w io.Writer) { view.WritePlan(a.io, w, w, cluster, p) })
 		}
@@ -80,7 +80,7 @@ func (a *Applier) Run(ctx context.Context, flags operation.Flags, cluster *inven
 	if err := d.End(err); err != nil {
 		return err
 	}
-	err = a.io.Print.Line(view.NewAppliedResult(a.io.Advice, report), func(w io.Writer) { a.printApplied(w, cluster, report, isNew) })
+	err = a.io.Print.Line(view.NewAppliedResult(a.io.Advice, report), func(w io.Writer) { a.printApplied(w, cluster, report, isNew, moves) })
 	if err != nil || !strict {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/jedib0t/go-pretty/v6/table"
@@ -13,11 +14,13 @@ import (
 	"muster/cmd/muster/internal/ui/view"
 	"muster/provision"
 	"muster/provision/inventory"
+	"muster/provision/plan"
 	"muster/templates/shellword"
 )
 
-// printApplied prints the end of apply and replace. isNew says that the run has created the cluster.
-func (a *Applier) printApplied(w io.Writer, cluster *inventory.Cluster, report *provision.Report, isNew bool) {
+// printApplied prints the end of apply and replace. isNew says that the run has created the cluster, and moves
+// that it has given a member another URL.
+func (a *Applier) printApplied(w io.Writer, cluster *inventory.Cluster, report *provision.Report, isNew, moves bool) {
 	verified := view.VerifiedText(a.io.Advice, cluster, report, a.prompt.Worked(report.Elapsed)) + "\n"
 	followers := ""
 	if len(report.Endpoints) > 0 {
@@ -26,6 +29,8 @@ func (a *Applier) printApplied(w io.Writer, cluster *inventory.Cluster, report *
 	if a.io.Brief(a.io.Out) { // the result is last, so that it stays on the screen
 		if report.Changes > 0 {
 			fmt.Fprintln(w)
+		}
+		if isNew || moves || len(report.Endpoints) > 0 {
 			printAddresses(w, cluster, report.Status)
 		}
 		if isNew {
@@ -43,6 +48,14 @@ func (a *Applier) printApplied(w io.Writer, cluster *inventory.Cluster, report *
 	if len(report.Open) > 0 {
 		fmt.Fprint(w, "\n"+view.OpenText(report.Open))
 	}
+}
+
+// changesURLs reports whether a plan changes the client URL or the peer URL of a member that stays.
+func changesURLs(p *plan.Plan) bool {
+	isURL := func(detail string) bool {
+		return strings.HasPrefix(detail, "--advertise-client-urls: ") || strings.HasPrefix(detail, "--initial-advertise-peer-urls: ")
+	}
+	return slices.ContainsFunc(p.Changes, func(c plan.Change) bool { return slices.ContainsFunc(c.Details, isURL) })
 }
 
 func printAddresses(w io.Writer, cluster *inventory.Cluster, s provision.Status) {

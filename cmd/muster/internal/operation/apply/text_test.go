@@ -36,7 +36,7 @@ func TestApplyBeginsWithItsProblems(t *testing.T) {
 		streams.Advice = paste.Completer{Root: root, Flags: []paste.Flag{{Long: "--file", Short: "-f", Values: []string{"other.yaml"}}}}
 		a := New(streams, prompt.New(streams, nil), &inventories.Loader{}, nil)
 		var out strings.Builder
-		a.printApplied(&out, cluster, report, false)
+		a.printApplied(&out, cluster, report, false, false)
 		if before, _, _ := strings.Cut(out.String(), " verified"); !strings.Contains(before, want) {
 			t.Errorf("%q does not precede the result:\n%s", want, &out)
 		}
