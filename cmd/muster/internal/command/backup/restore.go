@@ -68,6 +68,7 @@ A partial restore lists the missing keys, asks, creates them, and prints the
 undo command. It skips keys with a lease and writes that would damage
 Kubernetes.
 
+The default of --bump-revision covers 1500 writes per second for a week.
 docs/restore.md and docs/rules-restore.md explain the details.`,
 		Example: `  muster restore prod.db
   muster restore --at 2026-12-18T14:05 --namespace bank

@@ -69,6 +69,8 @@ exec refuses to reboot or stop a majority, or all kube-apiservers, at once.
 has caught up and the kube-apiservers are ready. It stops at the first failure,
 and prints the command for the remaining hosts.
 
+--rolling also waits for a scheduled reboot, and for the processes and
+systemd-run units that the command leaves behind.
 docs/hosts.md shows how to patch and reboot the hosts.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dash := cmd.ArgsLenAtDash()
