@@ -65,6 +65,9 @@ command and copy DIR again when the members or the backup times change, or the
 certificate is due for renewal. It keeps the files that you have edited, and
 writes nothing if another file has one of its names.
 
+With the Prometheus Operator, apply prometheus-operator.yml instead, and create
+the Secret muster-CLUSTER from the files in CLUSTER/ (docs/monitoring.md).
+
 The certificate gives access only to metrics and health. etcd cannot restrict a
 certificate, so with etcd Prometheus reads the metrics port
 (server.metricsAddress).`,
