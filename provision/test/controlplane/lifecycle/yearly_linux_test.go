@@ -146,6 +146,6 @@ func (c *cluster) rollBack(commands []string) {
 	for _, n := range c.nodes {
 		own := kubectl + "--server https://" + n.Address + ":" + apiPort + " "
 		c.await(n.Run, own+"get --raw /readyz; "+own+"get --raw /version | grep "+c.version("old"))
-		n.Must(own + "get configmap after-the-upgrade 2>&1 | grep NotFound")
+		n.Must("left=$(" + own + "get configmap after-the-upgrade --ignore-not-found); test -z \"$left\"")
 	}
 }
