@@ -71,7 +71,7 @@ func TestRolloutStopsAtTheFirstFailure(t *testing.T) {
 		return nil
 	}})
 	out := apply(1, "--yes", "--plan", fingerprint[1])
-	stopped := fmt.Sprintf("the rollout has stopped at fleet-2, and %d are untouched", all-3)
+	stopped := fmt.Sprintf("the rollout has stopped at fleet-2, and left %d untouched", all-3)
 	if !strings.Contains(out, "done: fleet-0, fleet-1\nfailed: fleet-2\nuntouched: fleet-3, ") || !strings.Contains(out, stopped) {
 		t.Errorf("the result of the rollout:\n%s", out)
 	}

@@ -128,7 +128,7 @@ func (f *Fleet) RolloutFailure(ctx context.Context, r Rollout, resume string) er
 	}
 	failure := f.failureOf(ctx, "failed", r.Failed)
 	if failure != nil && r.StoppedAt != "" {
-		failure.stopped = fmt.Sprintf("; the rollout has stopped at %s, and %d are untouched", r.StoppedAt, len(r.Untouched))
+		failure.stopped = fmt.Sprintf("; the rollout has stopped at %s, and left %d untouched", r.StoppedAt, len(r.Untouched))
 		failure.fix = fmt.Sprintf("repair %s first, then %s; --keep-going goes on without it", r.StoppedAt, resume)
 	}
 	return failure.orNil()

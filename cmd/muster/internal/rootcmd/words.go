@@ -23,7 +23,8 @@ func meantFlag(flag string) string { return "did you mean " + flag + "?" }
 var translations = []translation{
 	{"", "add, join, scale, grow, member add, member promote",
 		"to add hosts, list them under controllers in the inventory and run muster apply; to remove a host, run muster remove HOST"},
-	{"", "member remove, delete node, delete member, leave, rm, decommission", "to remove a host from the cluster, run muster remove HOST"},
+	{"", "member remove, delete node, delete member, leave, rm, decommission", removeAnswer},
+	{"", "delete", removeAnswer + "; to uninstall the whole cluster, run muster reset"},
 	{"", "member update, edit, set, patch, configure", "edit the inventory, then run muster apply"},
 	{"", "snapshot restore", meant("restore FILE")},
 	{"", "snapshot status, verify", meant("backup verify")},
@@ -37,7 +38,7 @@ var translations = []translation{
 	{"", "etcdctl, client", meant("ctl -- member list")},
 	{"", "upgrade plan, diff, drift, preview, dry-run", meant("plan")},
 	{"", "install, upgrade, update, up, deploy, create, bootstrap, start", meant("apply")},
-	{"", "destroy, uninstall, delete, down, teardown", meant("reset")},
+	{"", "destroy, uninstall, down, teardown", meant("reset")},
 	{"", "stop", "to stop one member, run muster exec HOST -- systemctl stop musterd"},
 	{"", "restart, rollout restart", "to restart the members one at a time, run muster exec --rolling -- systemctl restart musterd"},
 	{"", "reboot", "to reboot the hosts one at a time, run muster exec --rolling -- reboot"},
@@ -95,3 +96,5 @@ var translations = []translation{
 }
 
 const rotateAnswer = "to renew the certificates, run muster certs renew --all; to rotate the CA, run muster certs rotate-ca"
+
+const removeAnswer = "to remove a host from the cluster, run muster remove HOST"

@@ -30,6 +30,7 @@ import (
 type execFlags struct {
 	provision.ExecOptions
 	raw, stdin, rolling, drain bool
+	reason                     string
 	returnTimeout              time.Duration
 }
 
@@ -77,7 +78,7 @@ docs/hosts.md shows how to patch and reboot the hosts.`,
 			if dash < 0 || dash == len(args) {
 				return usage.Error(errors.New("exec needs a command"), "put the command after --: muster exec [HOST...] -- COMMAND")
 			}
-			o.exec.Command = args[dash:]
+			o.exec.Command, o.exec.reason = args[dash:], o.runner.Reason
 			if err := checkRollingFlags(cmd, o.exec); err != nil {
 				return err
 			}
@@ -138,6 +139,9 @@ func (o *execOptions) run(ctx context.Context, hosts []string) error {
 		if r.ExitStatus != 0 {
 			failed = append(failed, r.Host)
 		}
+	}
+	if len(failed) > 0 && ctx.Err() != nil {
+		fmt.Fprintf(o.io.Err, "warning: exec was interrupted; the command may still be running on %s\n", strings.Join(failed, ", "))
 	}
 	if len(failed) > 0 {
 		return fmt.Errorf("%w on %s", errExecFailed, strings.Join(failed, ", "))

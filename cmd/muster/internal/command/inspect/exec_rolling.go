@@ -174,6 +174,7 @@ func remainingCommand(flags operation.Flags, exec execFlags, hosts []string) str
 		set  bool
 	}{
 		{"--drain", exec.drain}, {"--as-login", exec.AsLogin}, {"--stdin", exec.stdin}, {"--yes", flags.Yes || len(flags.Outage) > 0},
+		{"--reason=" + exec.reason, exec.reason != ""},
 		{"--timeout=" + exec.returnTimeout.String(), exec.returnTimeout != provision.DefaultReturnTimeout},
 	} {
 		if flag.set {

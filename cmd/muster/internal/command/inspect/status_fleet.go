@@ -48,7 +48,7 @@ func (o *statusOptions) statusFleet(ctx context.Context, clusters []*inventory.C
 			fmt.Fprintln(w)
 		}
 		for _, s := range all {
-			fmt.Fprintf(w, "%s: %s\n", s.Cluster, strings.TrimPrefix(statusVerdict(s), s.Cluster+" "))
+			fmt.Fprintf(w, "%s: %s\n", s.Cluster, strings.TrimPrefix(statusVerdict(s), s.Cluster+" is "))
 		}
 	}); err != nil {
 		return err

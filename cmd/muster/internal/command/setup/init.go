@@ -106,6 +106,7 @@ func (o *initOptions) run() error {
 	}
 	fmt.Fprintf(o.io.Err, "wrote %s\n%s\n", file, summary)
 	if o.from != "" {
+		fmt.Fprintln(o.io.Err, "only the etcd hosts were converted; list the control-plane nodes under kubernetes.apiservers")
 		fmt.Fprintln(o.io.Err, "if etcd already runs on these hosts, follow docs/adopt.md instead of the next step")
 	}
 	if strings.Contains(o.starter.BackupTo, "://") {

@@ -28,6 +28,8 @@ type upgrading struct {
 type snapshotBefore struct {
 	// Muster is the command for the cluster, and File the path without the time and the extension.
 	Muster, File string
+	// Encrypted reports that its restore needs an identity.
+	Encrypted bool
 }
 
 var versionShape = regexp.MustCompile(`^v?\d+\.\d+\.\d+[-+.0-9A-Za-z]*$`)
@@ -49,8 +51,9 @@ func (p ControlPlane) Upgrade(version, file string) (string, error) {
 	p.values.Version, p.values.Tag = version, "v"+strings.ReplaceAll(strings.TrimPrefix(version, "v"), "+", "_")
 	for _, c := range append([]*inventory.Cluster{p.cluster}, p.cluster.Siblings()...) {
 		p.values.Snapshots = append(p.values.Snapshots, snapshotBefore{
-			Muster: shellword.Join(slices.Concat(p.program, []string{"-f", c.File(), "--cluster", c.Name})...),
-			File:   shellword.Join(filepath.Join(provision.BackupDir(c), "before-kubeadm-upgrade", c.Name+"-")),
+			Muster:    shellword.Join(slices.Concat(p.program, []string{"-f", c.File(), "--cluster", c.Name})...),
+			File:      shellword.Join(filepath.Join(provision.BackupDir(c), "before-kubeadm-upgrade", c.Name+"-")),
+			Encrypted: c.Backup.EncryptTo() != "",
 		})
 	}
 	for i, n := range p.values.Nodes {
