@@ -177,7 +177,7 @@ func TestPlanCoversCreatedFiles(t *testing.T) {
 		t.Error("another flag does not change the fingerprint")
 	}
 	var text strings.Builder
-	if err := changed.WriteText(&text, false); err != nil || !strings.Contains(text.String(), "--unsafe-no-fsync: true") {
+	if err := changed.WriteText(&text, false); err != nil || !strings.Contains(text.String(), "server.flags.unsafe-no-fsync: true") {
 		t.Errorf("the plan does not show the flag: %v\n%s", err, &text)
 	}
 	l.opts.Approved = approved.Fingerprint()
