@@ -42,7 +42,7 @@ func TestRolloutStopsAtTheFirstFailure(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if bytes.Contains(unit, []byte("23456")) {
+			if bytes.Contains(unit, []byte("--quota-backend-bytes=3221225472")) {
 				count++
 			}
 		}
@@ -53,7 +53,7 @@ func TestRolloutStopsAtTheFirstFailure(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text = regexp.MustCompile(`(?m)^cluster: .*\n`).ReplaceAll(text, []byte("${0}server: {flags: {snapshot-count: 23456}}\n"))
+	text = regexp.MustCompile(`(?m)^cluster: .*\n`).ReplaceAll(text, []byte("${0}quota: 3GiB\n"))
 	if err := os.WriteFile(file, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
