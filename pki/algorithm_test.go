@@ -3,6 +3,7 @@ package pki
 import (
 	"bytes"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/pem"
 	"os"
 	"path/filepath"
@@ -142,5 +143,18 @@ func TestMLDSANeedsTLS13(t *testing.T) {
 	found, err := Bundle{}.Conflicts(spec, "controller-0", Limits{MaxVersion: tls.VersionTLS12})
 	if err != nil || len(found) != 1 || found[0].Limit != LimitMaxVersion || !strings.Contains(found[0].Reason, "needs TLS 1.3") {
 		t.Errorf("with TLS 1.2: %v, %v", found, err)
+	}
+}
+
+func TestOnlyRSAKeysAllowKeyEncipherment(t *testing.T) {
+	for _, test := range []struct{ ca, leaves Algorithm }{{RSA2048, ECDSAP256}, {MLDSA44, RSA2048}} {
+		spec := threeHosts()
+		spec.Hosts, spec.Algorithm, spec.AdoptedCA, spec.AdoptedLeaf = spec.Hosts[:1], "", test.ca, test.leaves
+		bundle, _ := mustEnsure(t, filepath.Join(t.TempDir(), "pki"), spec)
+		for algorithm, cert := range map[Algorithm][]byte{test.ca: bundle.CA, test.leaves: bundle.Hosts[spec.Hosts[0].Name].Server.Cert} {
+			if allows := parse(t, cert).KeyUsage&x509.KeyUsageKeyEncipherment != 0; allows != (algorithm == RSA2048) {
+				t.Errorf("%+v: the certificate with %s allows key encipherment: %t", test, algorithm, allows)
+			}
+		}
 	}
 }

@@ -2,6 +2,7 @@ package pki
 
 import (
 	"crypto"
+	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/asn1"
@@ -117,7 +118,7 @@ func selfSign(keyPEM []byte, lifetime time.Duration) ([]byte, error) {
 		return nil, err
 	}
 	profile := &config.SigningProfile{
-		Usage:              []string{"digital signature", "key encipherment", "cert sign"},
+		Usage:              append(keyUsageNames(key.Public()), "cert sign"),
 		Expiry:             lifetime,
 		CAConstraint:       config.CAConstraint{IsCA: true},
 		ExtensionWhitelist: map[string]bool{asn1.ObjectIdentifier(subjectAltName).String(): true},
@@ -158,8 +159,12 @@ func (ca authority) issue(want leaf, algorithm Algorithm, now time.Time, lifetim
 // signRequest signs a request in PEM. The names given, if any, replace those
 // in the request.
 func (ca authority) signRequest(request []byte, usages []x509.ExtKeyUsage, hosts []string, now time.Time, lifetime time.Duration) ([]byte, error) {
+	parsed, err := helpers.ParseCSRPEM(request)
+	if err != nil {
+		return nil, err
+	}
 	profile := &config.SigningProfile{
-		Usage:  append([]string{"digital signature", "key encipherment"}, usageNames(usages)...),
+		Usage:  append(keyUsageNames(parsed.PublicKey), usageNames(usages)...),
 		Expiry: lifetime,
 	}
 	s, err := local.NewSigner(ca.key, ca.cert, signer.DefaultSigAlgo(ca.key), &config.Signing{Default: profile})
@@ -176,6 +181,14 @@ func (ca authority) signRequest(request []byte, usages []x509.ExtKeyUsage, hosts
 		NotBefore: now.Add(-backdate),
 		NotAfter:  notAfter,
 	})
+}
+
+// keyUsageNames allows key encipherment only for RSA, as kubeadm does. No other key can do it, and RFC 8813 forbids it for ECDSA.
+func keyUsageNames(key crypto.PublicKey) []string {
+	if _, ok := key.(*rsa.PublicKey); ok {
+		return []string{"digital signature", "key encipherment"}
+	}
+	return []string{"digital signature"}
 }
 
 func usageNames(usages []x509.ExtKeyUsage) []string {

@@ -84,7 +84,7 @@ func TestCertificatesFieldByField(t *testing.T) {
 	if ca.Subject.String() != "CN=etcd-ca" || !ca.IsCA || !ca.BasicConstraintsValid {
 		t.Errorf("the CA is %q, IsCA %v", ca.Subject, ca.IsCA)
 	}
-	if ca.KeyUsage != x509.KeyUsageDigitalSignature|x509.KeyUsageKeyEncipherment|x509.KeyUsageCertSign || len(ca.ExtKeyUsage) != 0 {
+	if ca.KeyUsage != x509.KeyUsageDigitalSignature|x509.KeyUsageCertSign || len(ca.ExtKeyUsage) != 0 {
 		t.Errorf("the CA may be used for %b, %v", ca.KeyUsage, ca.ExtKeyUsage)
 	}
 	if len(ca.DNSNames) != 1 || ca.DNSNames[0] != "etcd-ca" || len(ca.IPAddresses) != 0 {
@@ -122,7 +122,7 @@ func TestCertificatesFieldByField(t *testing.T) {
 			if cert.IsCA {
 				t.Error("it is a CA")
 			}
-			if want := x509.KeyUsageDigitalSignature | x509.KeyUsageKeyEncipherment; cert.KeyUsage != want {
+			if want := x509.KeyUsageDigitalSignature; cert.KeyUsage != want {
 				t.Errorf("key usage %b, want %b", cert.KeyUsage, want)
 			}
 			if !criticalKeyUsage(cert) {
