@@ -49,7 +49,9 @@ func ReadKubeadmCertificates(ctx context.Context, host *remote.Host, directory s
 	for _, s := range sections.Named("certificates", "embedded") {
 		text := []byte(s.Output)
 		if words := strings.Fields(s.Output); s.Name == "embedded" && len(words) > 1 {
-			text, _ = base64.StdEncoding.DecodeString(strings.Trim(words[1], `"'`)) // a bad value is no certificate either
+			if decoded, invalid := base64.StdEncoding.DecodeString(strings.Trim(words[1], `"'`)); invalid == nil {
+				text = decoded // kubeadm could not renew an invalid one either
+			}
 		}
 		if cert := certificateIn(s.Subject, text); cert.File != "" {
 			name := strings.TrimSuffix(path.Base(s.Subject), ".crt")

@@ -49,7 +49,9 @@ func TestAdoptedKeysKeepTheirAlgorithm(t *testing.T) {
 	a.mustApply()
 	a.rotate("")
 	a.mustHaveAlgorithm("after a choice", pki.ECDSAP384)
-	namesChange := func(text string) bool { return strings.Contains(text, "the CA key changes from ml-dsa-87 to ecdsa-p384") }
+	namesChange := func(text string) bool {
+		return strings.Contains(text, "the CA key changes from ml-dsa-87 to ecdsa-p384")
+	}
 	if warnings := a.events.texts(engine.Warning); !slices.ContainsFunc(warnings, namesChange) {
 		t.Errorf("the warnings of rotate-ca: %q", warnings)
 	}

@@ -164,7 +164,8 @@ func TestKeysOfKubernetesAreSaved(t *testing.T) {
 	a.write("root/encryption.yaml", "resources: "+encryptionSecret)
 	a.statusSays("cannot be read")
 	a.mustApply()
-	if warnings := fmt.Sprint(a.events.texts(engine.Warning)); !strings.Contains(warnings, "whether all control-plane keys") || strings.Contains(warnings, encryptionSecret[:7]) {
+	warnings := fmt.Sprint(a.events.texts(engine.Warning))
+	if !strings.Contains(warnings, "whether all control-plane keys") || strings.Contains(warnings, encryptionSecret[:7]) {
 		t.Errorf("the warnings are %s", warnings)
 	}
 
