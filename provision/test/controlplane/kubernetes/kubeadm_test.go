@@ -77,27 +77,34 @@ func (m *machines) startKubelet(page *manual.Page) {
 		done`)
 }
 
-// manifestChanges is a diff of kubeadm's manifest and muster's. muster's startup probe lets a member
-// load a large store.
-var manifestChanges = regexp.MustCompile(`^--- .*\n\+\+\+ .*\n@@ \S+ \S+ @@\n-    image: registry\.k8s\.io/etcd:\S+\n` +
-	`\+    image: muster\.local/etcd:\S+\n` +
-	`@@ \S+ \S+ @@\n-      failureThreshold: 24\n\+      failureThreshold: 360\n$`)
+// manifestChanges is a diff of kubeadm's manifest and muster's, without the positions. The flags are defaults of the
+// inventory, no registry has the image, and the startup probe lets a member load a large store.
+var manifestChanges = regexp.MustCompile(`^\+    - --compress-raft-log=true
+\+    - --initial-cluster-token=\S+
+\+    - --limit-growth=true
+-    image: registry\.k8s\.io/etcd:\S+
+-    imagePullPolicy: IfNotPresent
+\+    image: muster\.local/etcd:\S+
+\+    imagePullPolicy: Never
+-      failureThreshold: 24
+\+      failureThreshold: 360
+$`)
 
 // withoutGuard prints muster's manifest without the volume of the start guard.
 const withoutGuard = `sed -e '\|mountPath: /etc/muster/member-data|,+2d' ` +
 	`-e '/# No container is created/,+4d' /etc/kubernetes/manifests/etcd.yaml`
 
-// compareManifests: the image, the startup probe and the start guard are all that differs.
+// compareManifests: manifestChanges and the start guard are all that differs.
 func (m *machines) compareManifests() {
 	m.t.Helper()
 	theirs := m.mustOn("controlplane", "cat dry-run/etcd.yaml")
 	ours := m.mustOn("controlplane", withoutGuard)
 	m.write("kubeadm.manifest", theirs, 0o600)
 	m.write("muster.manifest", ours, 0o600)
-	diff := m.types(time.Minute, "diff -U0 kubeadm.manifest muster.manifest || true")
+	diff := m.types(time.Minute, "diff -U0 kubeadm.manifest muster.manifest | grep '^[-+] ' || true")
 	m.t.Logf("diff of kubeadm's manifest and muster's:\n%s", diff)
 	if !manifestChanges.MatchString(diff) {
-		m.t.Errorf("the difference is not the image and the startup probe")
+		m.t.Errorf("the difference is not\n%s", manifestChanges)
 	}
 }
 

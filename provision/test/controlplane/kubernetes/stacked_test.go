@@ -122,6 +122,7 @@ func (m *machines) checkFiles() {
 		for line := range strings.Lines(out) {
 			mode, file, isFile := strings.Cut(strings.TrimSpace(line), " root:root ")
 			switch {
+			case strings.HasPrefix(line, "musterd-backup."): // the timer and the service of the scheduled snapshots
 			case !isFile && (strings.Contains(line, "etcd") || strings.Contains(line, "musterd")):
 				m.t.Errorf("%s: a unit was installed: %s", name, line)
 			case isFile && file == "/var/lib/etcd" && mode != "700", isFile && file != "/var/lib/etcd" && mode != "600":
