@@ -31,6 +31,6 @@ func CheckGenerated(t testing.TB, page, want string, update bool) {
 			t.Fatal(err)
 		}
 	default:
-		t.Errorf("%s is not current; run the command in its comment", page)
+		t.Errorf("%s is not current, and the command in its comment writes it again", page)
 	}
 }
