@@ -14,7 +14,7 @@ require (
 	gonum.org/v1/gonum v0.18.0
 	gopkg.in/yaml.v3 v3.0.1
 	k8s.io/api v0.38.0
-	k8s.io/apiextensions-apiserver v0.0.0
+	k8s.io/apiextensions-api v0.38.0
 	k8s.io/apimachinery v0.38.0
 	k8s.io/client-go v0.38.0
 	k8s.io/kubernetes v1.38.0
@@ -148,7 +148,7 @@ require (
 	gopkg.in/evanphx/json-patch.v4 v4.13.0 // indirect
 	gopkg.in/inf.v0 v0.9.1 // indirect
 	gopkg.in/natefinch/lumberjack.v2 v2.2.1 // indirect
-	k8s.io/apiextensions-api v0.38.0 // indirect
+	k8s.io/apiextensions-apiserver v0.0.0 // indirect
 	k8s.io/apiserver v0.38.0 // indirect
 	k8s.io/cli-runtime v0.38.0 // indirect
 	k8s.io/cloud-provider v0.38.0 // indirect
