@@ -27,21 +27,23 @@ var builds = map[string][]string{
 
 // reads has the prefixes of the files of other directories that a suite reads. The empty prefix is that of all files.
 var reads = map[string][]string{
-	"cmd/muster/test":                        {"README.md", "docs/commands.md", "docs/inventory.md", "docs/security.md"},
-	"cmd/musterd":                            {"docs/musterd.md"},
-	"provision/test/tooling/layout":          {""},
-	"provision/test/tooling/changed":         {""},
-	"kvserver":                               {"docs/musterd.md"},
-	"kvserver/hint":                          {"cmd/musterctl/", "cmd/musterd/", "kvserver/", "pki/"},
-	"kvserver/test/faults":                   {"CHANGELOG.md", "kvserver/test/formats/testdata/"},
-	"provision/internal/diagnosis":           {"docs/findings.md", "templates/alerts.yml"},
-	"provision/test/controlplane/kubernetes": {"kvserver/test/support/", "provision/test/support/testenv/realhost/"}, // through links
-	"provision/test/realhosts/lab":           {"README.md", "docs/"},
-	"provision/test/controlplane/lifecycle":  {"docs/", "examples/kubernetes-events/"},
-	"provision/test/simulated/released":      {"docs/development/formats.md"},
-	"provision/test/tooling/shell":           {""},
-	"provision/inventory":                    {"docs/inventory.md"},
-	"templates":                              {"docs/runbook.md"},
+	"cmd/muster/test":                {"README.md", "docs/commands.md", "docs/inventory.md", "docs/security.md"},
+	"cmd/musterd":                    {"docs/musterd.md"},
+	"provision/test/tooling/layout":  {""},
+	"provision/test/tooling/changed": {""},
+	"kvserver":                       {"docs/musterd.md"},
+	"kvserver/hint":                  {"cmd/musterctl/", "cmd/musterd/", "kvserver/", "pki/"},
+	"kvserver/test/faults":           {"CHANGELOG.md", "kvserver/test/formats/testdata/"},
+	"provision/internal/diagnosis":   {"docs/findings.md", "templates/alerts.yml"},
+	"provision/test/controlplane/kubernetes": { // the first two through links
+		"kvserver/test/support/", "provision/test/support/testenv/realhost/", "docs/monitoring.md",
+	},
+	"provision/test/realhosts/lab":          {"README.md", "docs/"},
+	"provision/test/controlplane/lifecycle": {"docs/", "examples/kubernetes-events/"},
+	"provision/test/simulated/released":     {"docs/development/formats.md"},
+	"provision/test/tooling/shell":          {""},
+	"provision/inventory":                   {"docs/inventory.md"},
+	"templates":                             {"docs/runbook.md"},
 }
 
 // suite is a package of the main module, or another module as a whole.
