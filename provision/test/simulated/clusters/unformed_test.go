@@ -33,7 +33,7 @@ func TestOnlyAClusterThatNeverHadALeaderIsCleared(t *testing.T) {
 		t.Fatal("the plan keeps the data")
 	}
 	l.mustApply()
-	if !slices.ContainsFunc(l.events.texts(engine.Changed), func(text string) bool { return strings.Contains(text, "moved the data") }) {
+	if !slices.ContainsFunc(l.events.texts(engine.Changed), func(text string) bool { return strings.Contains(text, "renamed the data") }) {
 		t.Errorf("the changes are %q", l.events.texts(engine.Changed))
 	}
 	l.mustBeDone()
