@@ -164,7 +164,8 @@ func (s *site) readMail() {
 			s.t.Log(mail)
 		}
 		for _, command := range commands {
-			s.sh("cd /; " + strings.Replace(command[1], "muster apply", "muster apply --yes", 1)) // it would ask on a terminal
+			// apply would ask on a terminal. Here cron runs every minute, so it often holds the lock.
+			s.sh("cd /; " + strings.Replace(command[1], "muster apply", "muster apply --yes --lock-timeout 2m", 1))
 		}
 		s.deliver()
 	}
