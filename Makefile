@@ -157,7 +157,7 @@ test-unit:
 	done; exit $$status
 
 test-clusters:
-	$(GO) test -vet=off -count=1 -p 1 -timeout 40m $(TESTFLAGS) $(or $(ONLY),$(CLUSTER_PACKAGES))
+	$(GO) test -vet=off -count=1 -p 1 -timeout 80m $(TESTFLAGS) $(or $(ONLY),$(CLUSTER_PACKAGES))
 
 test-chaos-short:
 	$(MAKE) chaos CHAOS_TIME=1m CHAOS_SEED=1 CHAOS_RELEASES=

@@ -20,6 +20,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"muster/kvserver/test/support/tier"
 	"muster/provision"
 	"muster/provision/inventory"
 	"muster/provision/simulated"
@@ -38,6 +39,7 @@ var (
 // must not grow faster than the number of hosts.
 func TestFleet(t *testing.T) {
 	t.Parallel()
+	tier.Shard(t)
 	hosts, inventories := numbers(t, *fleetHosts), numbers(t, *fleetInventories)
 	if len(hosts) != len(inventories) {
 		t.Fatalf("-hosts %s and -inventories %s are not as many numbers", *fleetHosts, *fleetInventories)
@@ -384,6 +386,7 @@ func (r *fleetReport) String() string {
 // TestDailyJobOfAFleet has one host in each of -inventories, and prints the times of status and of the job.
 func TestDailyJobOfAFleet(t *testing.T) {
 	t.Parallel()
+	tier.Shard(t)
 	inventories := max(3, numbers(t, *fleetInventories)[0])
 	w, file := newWorkstation(t), startFleet(t, inventories, inventories)
 	w.measure(t, file, inventories, "apply", "--yes", "--binary-dir", w.programs)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"muster/kvserver/test/support/tier"
 	"muster/kvserver/test/support/wait"
 	"muster/provision"
 	"muster/provision/test/support/installers"
@@ -240,6 +241,7 @@ func TestHarms(t *testing.T) {
 		for _, h := range all {
 			t.Run(command+": "+h.name, func(t *testing.T) {
 				t.Parallel()
+				tier.Shard(t)
 				s := newScene(t, h.hosts)
 				h.cause(s)
 				h.try(s, command)
@@ -249,6 +251,7 @@ func TestHarms(t *testing.T) {
 	for _, p := range pairs() {
 		t.Run("pair: "+p.args+": "+p.name, func(t *testing.T) {
 			t.Parallel()
+			tier.Shard(t)
 			s := newScene(t, p.hosts)
 			p.cause(s)
 			p.try(s)

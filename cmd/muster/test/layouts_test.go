@@ -20,6 +20,7 @@ import (
 	"muster/cmd/muster/internal/inventories"
 	"muster/cmd/muster/internal/ui/errortext"
 	"muster/kvserver/test/support/manual"
+	"muster/kvserver/test/support/tier"
 	"muster/provision"
 	"muster/provision/inventory"
 	"muster/provision/simulated"
@@ -158,6 +159,7 @@ func TestEveryCommandOnEveryLayout(t *testing.T) {
 	for name, text := range layouts(t) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+			tier.Shard(t)
 			s := simulateLayout(t, text)
 			for _, row := range layoutRows {
 				s.run(row)

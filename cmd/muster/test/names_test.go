@@ -12,6 +12,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"muster/cmd/muster/internal/ui/errortext"
+	"muster/kvserver/test/support/tier"
 	"muster/provision"
 	"muster/provision/inventory"
 	"muster/provision/simulated"
@@ -101,6 +102,7 @@ func (s *unnamedSite) expect(code int) (status provision.Status) {
 
 func TestHostsKeepTheirNames(t *testing.T) {
 	t.Parallel()
+	tier.Shard(t)
 	for name, noLedger := range map[string]bool{"with a ledger": false, "without": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

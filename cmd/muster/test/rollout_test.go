@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"muster/kvserver/test/support/tier"
 	"muster/provision/inventory"
 	"muster/provision/simulated"
 )
@@ -20,6 +21,7 @@ var rolloutClusters = flag.Int("rollout-clusters", 5, "number of clusters in Tes
 
 func TestRolloutStopsAtTheFirstFailure(t *testing.T) {
 	t.Parallel()
+	tier.Shard(t)
 	all := *rolloutClusters
 	w := newWorkstation(t)
 	file, clusters := startFleetHosts(t, all, all)
@@ -105,6 +107,7 @@ func TestRolloutStopsAtTheFirstFailure(t *testing.T) {
 // The apply of the first cluster succeeds, and leaves a problem. The operator's commands then push it out of the list of status.
 func TestRolloutRetryStopsAtRemainingProblems(t *testing.T) {
 	t.Parallel()
+	tier.Shard(t)
 	w := newWorkstation(t)
 	file, clusters := startFleetHosts(t, 2, 2)
 	run := func(args ...string) string {

@@ -24,6 +24,7 @@ import (
 	"muster/cmd/muster/internal/ui/errortext"
 	"muster/cmd/muster/internal/ui/view"
 	"muster/kvserver/test/support/randomtest"
+	"muster/kvserver/test/support/tier"
 	"muster/provision"
 	"muster/provision/simulated"
 )
@@ -75,6 +76,7 @@ func TestOnSimulatedHosts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+			tier.Shard(t)
 			test(newWorkstation(t), t)
 		})
 	}

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"muster/kvserver/test/support/manual"
+	"muster/kvserver/test/support/tier"
 	"muster/kvserver/test/support/wait"
 	"muster/provision/archive"
 	"muster/provision/inventory"
@@ -165,6 +166,7 @@ func newTeam(t *testing.T, inventoryText string) *team {
 
 func TestTeamsPage(t *testing.T) {
 	t.Parallel()
+	tier.Shard(t)
 	page := manual.Read(t, "../../../docs/security.md")
 	w := newTeam(t, page.File("yaml", ""))
 	// make test-manual moves the cluster, on real hosts.

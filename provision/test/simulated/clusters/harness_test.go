@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"muster/kvserver/test/support/tier"
 	"muster/provision"
 	"muster/provision/internal/cluster/converge"
 	"muster/provision/internal/diagnosis"
@@ -50,9 +51,10 @@ type lab struct {
 }
 
 // newLab starts n simulated hosts. What adjust changes in a host's options
-// holds for that host. The programs to install are launchers. With -short the test is skipped.
+// holds for that host. The programs to install are launchers. With -short, or in another shard, the test is skipped.
 func newLab(t *testing.T, n int, adjust ...func(i int, o *simulated.HostOptions)) *lab {
 	t.Helper()
+	tier.ShardWhole(t)
 	return newLabWith(t, testenv.Launchers(t), n, adjust...)
 }
 

@@ -15,6 +15,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"muster/kvserver/test/support/tier"
 )
 
 var (
@@ -71,6 +73,7 @@ func TestDrill(t *testing.T) {
 		running.Go(func() {
 			defer func() { <-free }()
 			t.Run(fmt.Sprint(seed), func(t *testing.T) {
+				tier.Shard(t)
 				e := newEpisode(t, planOf(seed), programs)
 				defer func() {
 					mu.Lock()

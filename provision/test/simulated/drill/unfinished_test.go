@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"muster/kvserver/test/support/randomtest"
+	"muster/kvserver/test/support/tier"
 	"muster/provision/internal/operation/restore"
 	"muster/provision/test/support/testenv"
 )
@@ -225,6 +226,7 @@ func TestUnfinished(t *testing.T) {
 		do(e)
 	}
 	inParallel(t, operations, func(o resumable) string { return o.name }, func(t *testing.T, o resumable) {
+		tier.Shard(t)
 		var cases []killCase
 		t.Run("whole", func(t *testing.T) {
 			play(t, o, func(e *episode) { cases = killCases(o, e.runUpTo(change{}, o.prepare(e))) })
