@@ -182,6 +182,9 @@ func (d *document) checkIsController(field string, c *Cluster, a APIServer) {
 			if f := join(field, "ssh"); d.given(f) && !isLoopback(a.Address) && !d.given(f+".port") && !d.given(f+".bastion") {
 				d.problem(f, "this machine is "+controller+", which has its own ssh settings", "write the ssh settings there")
 			}
+		case h.Name == a.Name && h.Address == a.Address && a.Name != "":
+			d.problem(join(field, "ssh"), "differs in the port or the bastion from "+controller+", which has the same name and address",
+				"remove it if this is the same machine, or else write a different name")
 		case h.Name == a.Name && a.Name != "":
 			d.problem(join(field, "name"), fmt.Sprintf("%q is already the name of %s, which is a different machine", printable(a.Name), controller), "write a different one")
 		}

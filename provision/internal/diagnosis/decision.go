@@ -71,7 +71,7 @@ func decide(c *cluster, want Request) Decision {
 		case used.Kind == MemberData && other.Kind == MemberData || used.unread || other.Name == used.Name:
 		// Among copies of one history, term and index decide.
 		case relation == report.Unknown || relation == report.Forked || relation == report.Behind:
-			result.Doubts = append(result.Doubts, fmt.Sprintf("%s may have further writes", other))
+			result.Doubts = append(result.Doubts, fmt.Sprintf("%s may show writes that this source lacks", other))
 		}
 	}
 	result.Doubts, result.Unknowns = append(result.Doubts, flaws(c, used)...), append(unreadPlaces(c), flaws(c, used)...)
@@ -146,7 +146,7 @@ func (d Decision) Apart(other Source) bool {
 func (d Decision) Advice() string {
 	var ways []string
 	for _, s := range d.Best {
-		ways = append(ways, fmt.Sprintf("%s for %s", d.Command(s), s))
+		ways = append(ways, fmt.Sprintf("%s, which uses %s", d.Command(s), s))
 	}
 	if len(ways) > 1 {
 		return "each side has writes that the others lack, so choose one: run " + strings.Join(ways, ", or ")

@@ -98,7 +98,7 @@ func needsOfJob(cluster *inventory.Cluster) []string {
 		needs = append(needs, "sudo without a password on the hosts (or MUSTER_SUDO_ASKPASS in the crontab)")
 	}
 	if len(cluster.PKI.Recipients) > 0 {
-		needs = append(needs, "the key of a recipient in MUSTER_CA_IDENTITY in the crontab")
+		needs = append(needs, "MUSTER_CA_IDENTITY in the crontab, set to the private key file of one of pki.recipients")
 	} else if in, err := pki.Open(cluster.PKI.Dir, pki.Keys{}).Inspect(desired.Certificates(cluster)); err == nil && in.CAKey == "encrypted" {
 		needs = append(needs, "MUSTER_CA_PASSPHRASE or MUSTER_CA_IDENTITY in the crontab")
 	}

@@ -15,5 +15,6 @@ kubernetes:
     - {address: 10.240.0.22}
     - {address: 10.240.0.23, name: same}
     - {address: 10.240.0.24, name: Not A Name, ssh: {port: 70000}}
+    - {address: 10.240.0.12, name: controller-2, ssh: {port: 2222}}
   resources: [events, /events, events, pods/log/x, Events]
   renewCertificates: true

@@ -41,7 +41,7 @@ func (h *HarmFlags) AddRisks(set *pflag.FlagSet) {
 }
 
 // NothingMore is the usage of a flag for a harm that the command does not have.
-const NothingMore = "skip the confirmation; this accepts no risk"
+const NothingMore = "same as --yes"
 
 func (h HarmFlags) given() bool { return len(h.Outage)+len(h.Lose)+len(h.Risks) > 0 }
 

@@ -22,7 +22,8 @@ func TestChoose(t *testing.T) {
 	other := Copy{Host: "e", Cluster: "2", Term: 9, Index: 9, Voters: 1, Votes: true}
 	forked := Copy{Host: "f", Cluster: "1", Term: 4, Index: 200, Revision: 150, Voters: 3, Votes: true, Differs: true}
 	choice := func(host string) string {
-		return "each side has writes that the others lack, so choose one: run muster recover --from " + host + ", or muster recover --from a for the data on a"
+		return "each side has writes that the others lack, so choose one: run muster recover --from " + host +
+			", or muster recover --from a, which uses the data on a"
 	}
 	withoutLog := c
 	withoutLog.LogLost = true
@@ -40,8 +41,8 @@ func TestChoose(t *testing.T) {
 		"two of three have them all":              {[]Copy{b, a}, "", []string{"a", "b"}, true, ""},
 		"a learner is no part of the quorum":      {[]Copy{a, learner}, "", []string{"d", "a"}, false, ""},
 		"a copy that was named":                   {[]Copy{a, b, other}, "b", []string{"b", "e", "a"}, false, ""},
-		"two clusters":                            {[]Copy{a, other}, "", nil, false, choice("e for the data on e")},
-		"two timelines":                           {[]Copy{a, forked}, "", nil, false, choice("f for the data on f (revision 150)")},
+		"two clusters":                            {[]Copy{a, other}, "", nil, false, choice("e, which uses the data on e")},
+		"two timelines":                           {[]Copy{a, forked}, "", nil, false, choice("f, which uses the data on f (revision 150)")},
 		"a clone is no second vote":               {[]Copy{original, clone}, "", []string{"a", "c"}, false, ""},
 		"a lost log is no vote":                   {[]Copy{a, withoutLog}, "", []string{"a", "c"}, false, ""},
 		"no such copy":                            {[]Copy{a}, "b", nil, false, "choose one of the others, or omit --from"},

@@ -39,6 +39,7 @@ func TestBackupTextSaysWhereTheNewestIs(t *testing.T) {
 		"just now, off the hosts, on this workstation":         {OnHosts: earlier, OnWorkstation: now},
 		"just now, in the backup location":                     {OnWorkstation: earlier, InLocation: now},
 		"only on the hosts; off the hosts: 5 h ago":            {OnHosts: now, InLocation: now.Add(-5 * time.Hour)},
+		"newest backup: unknown; not checked: c0, s3://b":      {Unread: []string{"c0", "s3://b"}},
 		", off the hosts":                 {OnHosts: now, Complete: earlier, Periodic: true},
 		", off the hosts only if /mnt is": {Complete: now, Periodic: true, Directory: "/mnt"},
 	} {

@@ -138,7 +138,7 @@ func backupText(s provision.Status) string {
 	age := func(t time.Time) string { return cmp.Or(strings.Trim(textfmt.Ago(time.Since(t)), " ()"), "just now") }
 	unread := ""
 	if len(b.Unread) > 0 {
-		unread = "; unknown: " + strings.Join(b.Unread, ", ")
+		unread = "; not checked: " + strings.Join(b.Unread, ", ")
 	}
 	offHosts := slices.MaxFunc([]time.Time{b.Complete, b.OnWorkstation, b.InLocation}, time.Time.Compare)
 	switch {
@@ -147,7 +147,7 @@ func backupText(s provision.Status) string {
 	case offHosts.IsZero() && b.OnHosts.IsZero() && unread == "":
 		return "newest backup: none yet"
 	case offHosts.IsZero() && b.OnHosts.IsZero():
-		return "newest backup: none found" + unread
+		return "newest backup: unknown" + unread
 	case offHosts.IsZero():
 		return "newest backup: " + age(b.OnHosts) + ", only on the hosts" + unread
 	case b.OnHosts.After(b.OnWorkstation) && b.OnHosts.Sub(b.Complete) > samePeriod:

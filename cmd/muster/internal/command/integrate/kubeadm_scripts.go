@@ -114,7 +114,7 @@ type scriptOptions struct {
 
 func newScriptCommand(factory *cli.Factory, script scriptWriter, use, purpose, details string) *cobra.Command {
 	o := &scriptOptions{io: factory.IO, inventory: factory.Inventory, script: script}
-	example := strings.NewReplacer("VERSION", "v1.37.3", "HOST", "controller-1", "FILE", "kubeadm.yaml")
+	example := strings.NewReplacer("VERSION", "v1.38.1", "HOST", "controller-1", "FILE", "kubeadm.yaml")
 	cmd := &cobra.Command{
 		Use:     use,
 		Example: "  muster kubeadm " + example.Replace(use) + " >steps.sh",

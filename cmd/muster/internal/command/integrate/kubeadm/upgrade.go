@@ -37,7 +37,7 @@ var versionShape = regexp.MustCompile(`^v?\d+\.\d+\.\d+[-+.0-9A-Za-z]*$`)
 // Upgrade returns the script that upgrades all nodes. file has their UpgradeConfiguration, and may be empty.
 func (p ControlPlane) Upgrade(version, file string) (string, error) {
 	if !versionShape.MatchString(version) {
-		return "", usage.Error(fmt.Errorf("%q is not a version of Kubernetes", version), "write a version such as v1.37.3")
+		return "", usage.Error(fmt.Errorf("%q is not a version of Kubernetes", version), "write a version such as v1.38.1")
 	}
 	config, err := readDocument(file, "UpgradeConfiguration")
 	if err == nil && file != "" {
