@@ -261,7 +261,7 @@ func table() []rule {
 			{Code: DataDiffers, Effects: Healed, Alerts: []string{"MusterCorruptAlarm", "MusterWrongData"},
 				Cause: "The keys of a member differ from those of the others or from their sums, or the alarm CORRUPT is raised.",
 				Fix: "`replace`, after stopping an etcd that keeps the others from starting; " +
-					"`recover --from` if [no majority agrees](guarantees.md#wrong-data)"},
+					"`recover --from` if [no majority agrees](guarantees.md#data-inconsistency)"},
 		}},
 		{find: uncomparedKeys, stage: repair, kinds: []Kind{
 			{Code: NotCompared, Effects: DoubtsHistory,
